@@ -2,6 +2,7 @@ package bench
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,6 +25,8 @@ var cpuStages = []string{loopsStage, roundStage, journalStage, commitStage, tail
 
 // leastSamples are about a second of CPU time. A share of fewer says nothing.
 const leastSamples = 100
+
+var errFewSamples = errors.New("the broker's trace has too few CPU samples")
 
 // cpuShares are parts of all CPU samples of a broker, in percent.
 type cpuShares struct {
@@ -56,7 +59,7 @@ func sharesOf(samples []cputrace.Sample) (cpuShares, error) {
 		}
 	}
 	if total < leastSamples {
-		return cpuShares{}, fmt.Errorf("the broker's trace has only %d CPU samples", total)
+		return cpuShares{}, fmt.Errorf("%w: %d", errFewSamples, total)
 	}
 	shares := cpuShares{stages: map[string]float64{}}
 	for _, goroutine := range slices.Sorted(maps.Keys(byGoroutine)) {

@@ -54,8 +54,8 @@ var gates = []gate{
 	{"allocations", allocationGate},
 	{"syscalls", syscallGate},
 	{instructionGateName, instructionGate},
-	{"share", shareGate},
 	{timeGateName, timeGate},
+	{shareGateName, shareGate},
 }
 
 // chosenGates checks the options and returns the gates that --only names.

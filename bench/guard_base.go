@@ -89,9 +89,12 @@ func measureAgainstBase(ctx context.Context, o guardOptions, accepted acceptedRo
 	fmt.Fprintf(out, "base: %s\nnow: %s\n", o.BaseName, r.about())
 	for _, g := range chosen {
 		begin := time.Now()
-		if g.name == timeGateName {
+		switch g.name {
+		case timeGateName:
 			err = result.measureTimed(base, o, accepted, deadline, out)
-		} else {
+		case shareGateName:
+			err = result.measureShare(base, o, accepted)
+		default:
 			err = result.measureCounts(base, o, accepted, g)
 		}
 		if ctx.Err() != nil {

@@ -50,7 +50,7 @@ func busiest(o options, out io.Writer) (figures []figure, err error) {
 		scenario := goals.Busiest + ", " + l.name
 		var rows []figure
 		for range o.Rounds {
-			cost, shares, err := l.run(o, busiestTraceTime)
+			cost, shares, err := l.run(o)
 			if err != nil {
 				return figures, fmt.Errorf("%s: %w", l.name, err)
 			}
@@ -77,40 +77,49 @@ func (l saturatingLoad) readings(cost float64, shares cpuShares) []reading {
 	return readings
 }
 
-// run measures the load on a new broker. The cost is in µs per request or in s per GB.
-func (l saturatingLoad) run(o options, traceTime time.Duration) (cost float64, shares cpuShares, err error) {
+// onNewBroker warms a broker up with the load, so that its journal has grown, and then measures.
+func (l saturatingLoad) onNewBroker(o options, measure func(*subject) error) (err error) {
 	s, err := startBroker(o, l.frames, "profiling.pprof.enable=true")
 	if err != nil {
-		return 0, shares, err
+		return err
 	}
 	defer func() {
 		s.Kill() // a clean stop would sync files that are about to be removed
 		err = errors.Join(s.explain(err), s.close())
 	}()
 	if err := s.driver.CreateTopic(nil); err != nil {
-		return 0, shares, err
+		return err
 	}
-	sent, err := l.send(o, s, time.Second) // the journal grows to its size
+	sent, err := l.send(o, s, time.Second)
 	if err != nil {
-		return 0, shares, err
+		return err
 	}
 	// Pages that a hypervisor holds would count against the tail writers. Without them the load
 	// runs faster than it just did.
-	if err := o.memory.Warm(2 * sent.Bytes * int64((busiestCPUTime + traceTime).Seconds())); err != nil {
-		return 0, shares, err
+	if err := o.memory.Warm(2 * sent.Bytes * int64((busiestCPUTime + busiestTraceTime).Seconds())); err != nil {
+		return err
 	}
-	seconds, err := cpuOf(s, func() (err error) {
-		sent, err = l.send(o, s, busiestCPUTime)
+	return measure(s)
+}
+
+// run returns the cost in µs per request or in s per GB, and the shares.
+func (l saturatingLoad) run(o options) (cost float64, shares cpuShares, err error) {
+	err = l.onNewBroker(o, func(s *subject) error {
+		var sent rig.Outcome
+		seconds, err := cpuOf(s, func() (err error) {
+			sent, err = l.send(o, s, busiestCPUTime)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		cost = seconds / float64(sent.Bytes) * 1e9
+		if l.perRequest {
+			cost = seconds / float64(sent.Produces) * 1e6
+		}
+		shares, err = l.trace(o, s, busiestTraceTime)
 		return err
 	})
-	if err != nil {
-		return 0, shares, err
-	}
-	cost = seconds / float64(sent.Bytes) * 1e9
-	if l.perRequest {
-		cost = seconds / float64(sent.Produces) * 1e6
-	}
-	shares, err = l.trace(o, s, traceTime)
 	return cost, shares, err
 }
 
@@ -156,16 +165,4 @@ func (l saturatingLoad) send(o options, s *subject, length time.Duration) (sent 
 		bytes = int64(float64(sent.Bytes) * (length - sent.Took).Seconds() / sent.Took.Seconds())
 	}
 	return sent, nil
-}
-
-// shareGate is the largest share under small requests, where the cost of each request decides it.
-// Its tolerance is several times the sampling error of two traces.
-func shareGate(o guardOptions) ([]guardRow, error) {
-	l := smallSaturatingLoad()
-	_, shares, err := l.run(o.options, busiestTraceTime)
-	if err != nil {
-		return nil, err
-	}
-	return []guardRow{{Row: goals.LargestShare + ", " + l.name, Unit: "%", Value: shares.largest().percent,
-		Relative: 0.3, Absolute: 5, Note: shares.largest().name}}, nil
 }
