@@ -245,3 +245,26 @@ func TestUnreadableLogStaysOutOfItsBlock(t *testing.T) {
 		})
 	}
 }
+
+// Workers publish and announce a block of so many logs.
+func TestBlockOfManyLogs(t *testing.T) {
+	t.Parallel()
+	r := &largeRounds{t: t, harness: journaled(t, nil)}
+	for i := range 200 {
+		r.partitions = append(r.partitions, r.partition(fmt.Sprint("t", i)))
+		put(t, r.partitions[i], records("first"))
+	}
+	resume := holdRounds(r.s.dirs[0].Commits)
+	var committed sync.WaitGroup
+	for _, p := range r.partitions {
+		committed.Add(1)
+		r.appendAndAwait(p, "second", func() {
+			if p.HighWatermark() != 2 {
+				t.Errorf("%s has answered before its record is visible", p.Topic())
+			}
+			committed.Done()
+		})
+	}
+	resume()
+	committed.Wait()
+}

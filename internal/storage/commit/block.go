@@ -13,6 +13,10 @@ import (
 // long as waking a thread, and its checksum still finds the bytes in the processor's cache.
 const partBytes = 128 << 10
 
+// logsPerWorker is how many logs of a durable block one goroutine tells at a time. Each costs a few
+// cache misses, because other cores have appended to it.
+const logsPerWorker = 64
+
 // block is a block of the journal with the commits in it. It is made in two steps. The round first
 // reserves an entry for each commit, which is cheap. Then the batches are copied into the entries.
 // That is most of the work, and its parts are independent of each other, so they can run in
@@ -27,6 +31,11 @@ type block struct {
 	fillers *parallel.Loop
 	// validates is set on a volume that may have dropped pages, which then read as zeros.
 	validates bool
+
+	// These are the arguments of the running forEach.
+	step     func(*Commit, outcome)
+	outcome  outcome
+	stepping *parallel.Loop
 }
 
 // part is a run of commits that one goroutine copies.
@@ -39,6 +48,7 @@ type part struct {
 func newBlock(validates bool) *block {
 	b := &block{validates: validates}
 	b.fillers = parallel.NewLoop(b.fillPart)
+	b.stepping = parallel.NewLoop(b.stepLogs)
 	return b
 }
 
@@ -127,6 +137,23 @@ func (b *block) copyPiece(batches []byte, piece Piece) bool {
 		return false
 	}
 	return !b.validates || intactBatches(batches, piece.EndOffset)
+}
+
+// forEach runs a step for all commits, in parallel if they are many, and returns when it is done.
+func (b *block) forEach(o outcome, step func(*Commit, outcome)) {
+	b.step, b.outcome = step, o
+	if len(b.commits) <= logsPerWorker {
+		b.stepLogs(0)
+		return
+	}
+	b.stepping.Run((len(b.commits)+logsPerWorker-1)/logsPerWorker, runtime.GOMAXPROCS(0))
+}
+
+func (b *block) stepLogs(group int) {
+	from := group * logsPerWorker
+	for i := from; i < min(from+logsPerWorker, len(b.commits)); i++ {
+		b.step(&b.commits[i], b.outcome)
+	}
 }
 
 // intactBatches reports whether b is a run of valid batches that ends at an offset.

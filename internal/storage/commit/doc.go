@@ -36,7 +36,7 @@
 //     answers, rounds are spaced (spacing.go).
 //  3. The round copies small commits into a block, writes that durably, publishes the watermarks and
 //     tells the waiters, whose event loops respond (round.go). Workers fill a large block, and the
-//     round's next one while it is written (block.go).
+//     round's next one while it is written. They also publish and tell for a block of many logs (block.go).
 //  4. Commits that would cost more to write twice than to sync go to the logs' own files (syncs.go).
 //     On a fast volume each is synced by a worker. On a slow one they form a wave, which writes all
 //     files out and then syncs them with one commit of the file system, which also covers the names
@@ -57,7 +57,7 @@
 //
 // Rounds, waves and rolls each have a goroutine of the groupcommit.Committer. The worker (steps 6
 // and 7, and the journal's creation and removal) and step 5 have one each while they have work.
-// The workers that fill a block take only the locks of a read, and end before the round's turn does.
+// The round waits for the workers of a block, so its turn covers those that fill and publish.
 //
 // No lock is taken under Pipeline.mu or meter.mu. docs/dev/architecture.md has the lock order.
 package commit

@@ -200,31 +200,42 @@ func (v *Pipeline) commitBlock(b *block) error {
 	if err == nil {
 		err = v.Confirm()
 	}
-	for i := range b.commits {
-		c := &b.commits[i]
-		c.member.SinceMs.Store(0)
-		if err == nil {
-			c.result = c.member.log.Committed(c.End)
-		}
-	}
+	b.forEach(outcome{err: err}, publish)
 	return err
+}
+
+// outcome is what the logs of a block are told after its write.
+type outcome struct {
+	err        error
+	pipeline   *Pipeline
+	earlyBytes int64
+}
+
+func publish(c *Commit, o outcome) {
+	c.member.SinceMs.Store(0)
+	if o.err == nil {
+		c.result = c.member.log.Committed(c.End)
+	}
 }
 
 // announce tells the logs of a block how its write has ended. No lock is held.
 func (r *round) announce(b *block, err error) {
-	earlyBytes := r.earlyBytes(r.estimate)
-	for i := range b.commits {
-		c := &b.commits[i]
-		switch {
-		case leavesLogsIntact(err):
-			r.Committer.Direct(r.tasks, c.task)
-		case err != nil:
-			c.member.log.Announce(Result{Err: fmt.Errorf("commit up to offset %d: %w", c.End.Offset, err)})
-		default:
-			c.member.log.Announce(c.result)
-			r.offerEarly(c.member, earlyBytes)
+	if leavesLogsIntact(err) {
+		for i := range b.commits {
+			r.Committer.Direct(r.tasks, b.commits[i].task)
 		}
+		return
 	}
+	b.forEach(outcome{err: err, pipeline: r.Pipeline, earlyBytes: r.earlyBytes(r.estimate)}, announce)
+}
+
+func announce(c *Commit, o outcome) {
+	if o.err != nil {
+		c.member.log.Announce(Result{Err: fmt.Errorf("commit up to offset %d: %w", c.End.Offset, o.err)})
+		return
+	}
+	c.member.log.Announce(c.result)
+	o.pipeline.offerEarly(c.member, o.earlyBytes)
 }
 
 // write appends a block to the journal, and notes what the active half holds now.
