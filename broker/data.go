@@ -60,7 +60,7 @@ func (d *dataPart) start(b *Broker) error {
 	d.copiesRecords = b.Store != nil && b.Store.OnNetwork()
 	d.remoteLookups.start(b.Logger)
 	d.cold.Start(fetchColdWorkers)
-	d.decoders.init()
+	d.decoders.init(b.memory.LimitBytes)
 	return nil
 }
 

@@ -27,10 +27,12 @@ const (
 	// validateTurnBytes is how much a request decompresses before it lets other connections have its
 	// decoder. It finishes the batch that it has begun.
 	validateTurnBytes = 16 << 20
-	// There is one decoder for each processor, within these bounds. Each holds at most one batch in
-	// memory: as it was sent, decompressed and recoded.
-	minDecoders = 2
-	maxDecoders = 8
+	// There is one decoder for each processor, and at least minDecoders. Each holds at most one batch in
+	// memory: as it was sent, decompressed and recoded. So more than fewDecoders need a memory limit of
+	// decoderLimitBytes each.
+	minDecoders       = 2
+	fewDecoders       = 8
+	decoderLimitBytes = 128 << 20
 	// One part in recodedWaitingPart of the memory for requests may be recoded batches that wait for
 	// a transaction coordinator. Above that, Produce gets REQUEST_TIMED_OUT, which clients retry.
 	recodedWaitingPart = 4
@@ -44,8 +46,17 @@ type decoders struct {
 	waitingBytes atomic.Int64
 }
 
-func (d *decoders) init() {
-	d.busy = make(chan struct{}, min(max(runtime.GOMAXPROCS(0), minDecoders), maxDecoders))
+// decoderCount is given 0 for a broker without a memory limit.
+func decoderCount(processors int, memoryLimitBytes int64) int {
+	count := max(processors, minDecoders)
+	if memoryLimitBytes > 0 {
+		count = int(min(int64(count), max(memoryLimitBytes/decoderLimitBytes, fewDecoders)))
+	}
+	return count
+}
+
+func (d *decoders) init(memoryLimitBytes int64) {
+	d.busy = make(chan struct{}, decoderCount(runtime.GOMAXPROCS(0), memoryLimitBytes))
 }
 
 func (d *decoders) acquire() { d.busy <- struct{}{} }

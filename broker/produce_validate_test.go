@@ -112,3 +112,16 @@ func TestValidationDoesNotAllocate(t *testing.T) {
 		}
 	}
 }
+
+func TestDecodersFollowProcessorsAndMemory(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		processors int
+		limitBytes int64
+		want       int
+	}{{1, 0, 2}, {4, 128 << 20, 4}, {66, 128 << 20, 8}, {66, 1 << 30, 8}, {66, 4 << 30, 32}, {66, 64 << 30, 66}} {
+		if got := decoderCount(c.processors, c.limitBytes); got != c.want {
+			t.Errorf("%d processors in %d MiB: %d decoders, want %d", c.processors, c.limitBytes>>20, got, c.want)
+		}
+	}
+}
