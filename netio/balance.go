@@ -75,7 +75,7 @@ func (l *loop) balanceIfDue(now time.Time) {
 	l.lending.reclaim()
 	defer l.lending.offer()
 	load := l.weigh(elapsed)
-	lightest := l.server.loads.publish(l.engine.index, load, now)
+	lightest := l.server.loads.publish(l.number, load, now)
 	if load < netLeastLoadToMove || load-lightest <= load/4 || b.moving.Load() {
 		b.uneven = 0
 		return
@@ -85,7 +85,7 @@ func (l *loop) balanceIfDue(now time.Time) {
 		return
 	}
 	b.uneven = 0
-	if moves := l.server.loads.plan(l.engine.index, l.movable(load)); len(moves) > 0 {
+	if moves := l.server.loads.plan(l.number, l.movable(load)); len(moves) > 0 {
 		b.moving.Store(true)
 		go l.moveAll(moves)
 	}

@@ -20,7 +20,7 @@ func TestBusyConnectionsSpreadOverTheLoops(t *testing.T) {
 	for _, c := range []struct{ loops, clients int }{{2, 6}, {16, 16}} {
 		t.Run(fmt.Sprint(c.loops, " loops"), func(t *testing.T) {
 			h := &testHandler{frame: func(c *Conn, frame *bufpool.Buf) error {
-				frame.B[0] = byte(c.loop.engine.index)
+				frame.B[0] = byte(c.loop.number)
 				return echo(c, frame)
 			}}
 			server, addr := startServer(t, h, func(config *Config) { config.NumNetworkThreads = c.loops })
@@ -103,7 +103,7 @@ func TestLoopThatStopsPublishingIsIdle(t *testing.T) {
 // keepMoving moves the connection from loop to loop until it closes or the server stops.
 func keepMoving(t *testing.T, c *Conn) {
 	for s := c.server; c.closing.Load() == nil; {
-		to := s.loops[(c.loop.engine.index+1)%len(s.loops)]
+		to := s.loops[(c.loop.number+1)%len(s.loops)]
 		if err := s.move(c, c.loop, to); err != nil {
 			t.Errorf("move: %v", err)
 			return
@@ -116,7 +116,7 @@ func TestConnectionWithAnOpenRequestStays(t *testing.T) {
 	slots := make(chan *Slot, 1)
 	var framesOnLoop [2]atomic.Int32
 	h := &testHandler{frame: func(c *Conn, frame *bufpool.Buf) error {
-		if framesOnLoop[c.loop.engine.index].Add(1) == 1 && c.sequence == 0 {
+		if framesOnLoop[c.loop.number].Add(1) == 1 && c.sequence == 0 {
 			frame.Release()
 			slots <- c.Reserve()
 			return nil

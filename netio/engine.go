@@ -29,7 +29,6 @@ type engine struct {
 
 // engineLoop is gnet's side of a loop.
 type engineLoop struct {
-	index     int // in Server.loops
 	client    *gnet.Client
 	eventLoop gnet.EventLoop
 	gnetPoller
@@ -65,8 +64,7 @@ func startEngine(config *Config, loops []*loop) (*engine, error) {
 		// idle broker woke more often than for everything else.
 		goroutine.DefaultWorkerPool.Release()
 	}
-	for index, l := range loops {
-		l.engine.index = index
+	for _, l := range loops {
 		if err := e.startLoop(l, config.Logger); err != nil {
 			return nil, errors.Join(fmt.Errorf("event engine: %w", err), e.stop())
 		}
