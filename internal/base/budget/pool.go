@@ -3,6 +3,7 @@ package budget
 import (
 	"sync/atomic"
 
+	"kaas/internal/base/bufpool"
 	"kaas/internal/base/limits"
 )
 
@@ -198,11 +199,11 @@ func (b *Budget) SetBrokers(count int) {
 // SetEventLoops takes the memory of the event loops from what the shares can borrow. The first three
 // fit between the pool and the heap's target.
 //
-// A loop has about 1 MiB of buffers for reading, TLS and decompression. It also has a pointer for
-// each descriptor, and the limit allows a connection for about each 32 KiB.
+// A loop has about 1 MiB of buffers for reading, TLS and decompression, and a cache of small ones.
+// It also has a pointer for each descriptor, and the limit allows a connection for about each 32 KiB.
 func (b *Budget) SetEventLoops(count int) {
 	if b.pool != nil {
-		b.pool.loopBytes.Store(int64(max(count-3, 0)) * (1<<20 + b.LimitBytes/4096))
+		b.pool.loopBytes.Store(int64(max(count-3, 0)) * (1<<20 + bufpool.LoopCacheBytes + b.LimitBytes/4096))
 	}
 }
 
