@@ -9,7 +9,7 @@ var Parts = [][]string{
 	{
 		"small-requests", "produce-4", "produce-16", "produce-100", "produce-lz4", "produce-zstd",
 		"tail-readers", "backlog", "tls-tail", "ack-latency", "disk",
-		"busiest", "link-consumers", "link-tls", "link-producers",
+		"busiest", "link-consumers", "link-tls", "link-producers", "link-standby",
 	},
 	{
 		"first-use", "cluster-moves", "cluster-failover", "cluster-idle",

@@ -5,7 +5,7 @@ import "slices"
 // Tables are all tables of docs/benchmarks.md.
 var Tables = []Table{
 	CloudDisk, LocalDisk, Defaults, oneBroker, severalBrokers, objectStorage, share, mirror, firstUse,
-	Stages, link,
+	Stages, link, standby,
 }
 
 // The two ways in which Kafka runs under the sustained loads.
@@ -103,6 +103,11 @@ var link = Table{Name: "link", Rivals: []Rival{{"kafka-tuned", "Kafka, tuned", "
 	acrossLink("one franz-go consumer with TLS, 70 ms", "link-tls, franz-go, 70 ms"),
 	acrossLink("100 producers, 2 ms", "link-producers, 100 producers, 2 ms"),
 	acrossLink("100 producers, 70 ms", "link-producers, 100 producers, 70 ms"),
+}}
+
+var standby = Table{Name: "standby", Rows: []Row{
+	{Label: "throughput of a standby that catches up, 30 ms", Scenario: "link-standby, 30 ms", Figure: "throughput"},
+	{Label: "the same from a tuned kaas", Scenario: "link-standby, 30 ms", Figure: "throughput", Side: "kaas-tuned"},
 }}
 
 func acrossLink(load, scenario string) Row {
