@@ -62,7 +62,7 @@ func (l eventLoopLimits) count() (loops int, limitedBy string) {
 		}
 	}
 	if l.configured > 0 {
-		lower(l.configured, "num.network.threads")
+		lower(l.configured, "num.network.threads and num.io.threads")
 	}
 	if l.memoryBytes > 0 {
 		lower(int(l.memoryBytes/memoryBytesPerEventLoop), "memory limit")

@@ -10,13 +10,13 @@ func TestNumberOfEventLoops(t *testing.T) {
 		limitedBy string
 	}{
 		{eventLoopLimits{cpus: 64, memoryBytes: 1 << 30, openFiles: 1 << 19}, 64, "CPUs"},
-		{eventLoopLimits{cpus: 64, configured: 11}, 11, "num.network.threads"},
+		{eventLoopLimits{cpus: 64, configured: 11}, 11, "num.network.threads and num.io.threads"},
 		{eventLoopLimits{cpus: 2, configured: 11}, 2, "CPUs"},
 		{eventLoopLimits{cpus: 4, userProcs: 1}, 1, "GOMAXPROCS"},
 		{eventLoopLimits{cpus: 4, userProcs: 4}, 4, "CPUs"},
 		{eventLoopLimits{cpus: 4, userProcs: 6}, 4, "CPUs"},
 		{eventLoopLimits{cpus: 2, userProcs: 18}, 16, "GOMAXPROCS"},
-		{eventLoopLimits{cpus: 2, userProcs: 18, configured: 5}, 5, "num.network.threads"},
+		{eventLoopLimits{cpus: 2, userProcs: 18, configured: 5}, 5, "num.network.threads and num.io.threads"},
 		{eventLoopLimits{cpus: 192, memoryBytes: 256 << 20}, 16, "memory limit"},
 		{eventLoopLimits{cpus: 192, memoryBytes: 1 << 20}, 1, "memory limit"},
 		{eventLoopLimits{cpus: 192, openFiles: 1024}, 8, "open file limit"},
