@@ -26,7 +26,9 @@ import (
 // journaled is a store whose commits go through a journal that is made already, and what its disk is asked for.
 func journaled(t testing.TB, before func(vfs.Op) error, change ...func(*Options)) *harness {
 	t.Helper()
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: before}
+	mem := vfs.NewMem()
+	t.Cleanup(func() { testutil.Must(t, mem.Close()) })
+	fsys := &vfs.Faulty{FS: mem, Before: before}
 	if err := fsys.MkdirAll("/data"); err != nil {
 		t.Fatal(err)
 	}
