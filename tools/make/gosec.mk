@@ -12,7 +12,7 @@ GOSEC_EXCLUDE = G103 G104 G115 G304 G703
 GOSEC_ALLOW = $(addsuffix :bench/,G122 G204 G301 G302 G306 G404)
 GOSEC_ALLOW += $(addsuffix :internal/testkit/kubeenv/,G112 G204 G404)
 GOSEC_ALLOW += $(addsuffix :internal/testkit/s3env/,G112 G204 G404)
-GOSEC_ALLOW += G204:internal/testkit/clouddisk/
+GOSEC_ALLOW += G204:internal/testkit/clouddisk/ G204:internal/testkit/delaylink/
 # Random numbers that protect nothing, such as jitter.
 GOSEC_ALLOW += G404:admin/remote.go G404:internal/base/loopback/ G404:logstore/ G404:internal/storage/ G404:internal/cluster/assignment/ G404:internal/archive/httpstore/backoff.go G404:internal/service/console/page_produce.go
 # Content-MD5 is the checksum that all S3 servers and Azure verify.
