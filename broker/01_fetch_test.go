@@ -624,6 +624,7 @@ func TestAnswerBoundGrowsWithPartitions(t *testing.T) {
 	b := newDataBroker(t, nil)
 	for partitions, want := range map[int]int{1: 1 << 20, 128: 1 << 20, 512: 4 << 20, 10_000: 8 << 20} {
 		o := fetchOperation{broker: b, partitions: make([]fetchPartition, partitions)}
+		o.request = &codec.Request{Session: &testConnection().Session}
 		if got, withQuota := o.answerBound(false), o.answerBound(true); got != want || withQuota != 1<<20 {
 			t.Errorf("%d partitions: %d bytes, want %d; %d with a quota", partitions, got, want, withQuota)
 		}
