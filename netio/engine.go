@@ -95,17 +95,24 @@ func (e *engine) startLoop(l *loop, logger *slog.Logger) error {
 	return errors.Join(l.engine.bindError, unix.Close(peer))
 }
 
+// placeholderContext is the context of a placeholder until OnOpen.
+type placeholderContext struct {
+	wakes  *loop // whose eventfd it becomes, or nil
+	opened atomic.Bool
+}
+
 // enrollPlaceholder gives gnet a connection whose descriptor is to be replaced. It stays silent until the caller closes peer.
-func (e *engineLoop) enrollPlaceholder(context any) (raw gnet.Conn, peer int, err error) {
+func (e *engineLoop) enrollPlaceholder(wakes *loop) (raw gnet.Conn, peer int, err error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, 0, fmt.Errorf("socketpair: %w", err)
 	}
+	context := &placeholderContext{wakes: wakes}
 	placeholder, err := fdConn(pair[0])
 	if err == nil {
 		raw, err = e.client.EnrollContext(placeholder, context)
 	}
-	if err == nil && raw.LocalAddr() == nil { // gnet reports no error if epoll refuses the descriptor
+	if err == nil && !context.opened.Load() { // gnet reports no error if epoll refuses the descriptor
 		err = errors.New("the event loop has refused a descriptor")
 	}
 	if err != nil {
@@ -153,8 +160,12 @@ func (e *engine) stop() (err error) {
 // OnOpen runs on the loop that has enrolled the connection.
 func (e *engine) OnOpen(raw gnet.Conn) ([]byte, gnet.Action) {
 	switch context := raw.Context().(type) {
-	case *loop:
-		context.engine.bindError = context.bind(raw)
+	case *placeholderContext:
+		if l := context.wakes; l != nil {
+			raw.SetContext(l)
+			l.engine.bindError = l.bind(raw)
+		}
+		context.opened.Store(true)
 	case *Conn:
 		c := context
 		c.gnet = gnetSocket{conn: c, raw: raw, fd: raw.Fd()}
