@@ -47,8 +47,9 @@ var generalKeys = []Key{
 	// Connections.
 	{Name: "num.network.threads", Type: Int, NullDefault: true, KafkaDefault: "3", check: words(1), Dynamic: true, AtStart: true,
 		Doc: "Maximum number of event loops, which serve connections and run Produce and Fetch. If not set, there is one for each CPU. A configuration that was written for Kafka gets num.io.threads more."},
-	{Name: ioThreadsKey, Type: Int, Default: "8", check: words(1), Dynamic: true, AtStart: true,
-		Doc: "Added to num.network.threads, or to Kafka's 3 if that is not set. The default is added only if num.network.threads is set together with process.roles or zookeeper.connect."},
+	// Without AtStart, because releases have accepted and stored changes of it.
+	{Name: ioThreadsKey, Type: Int, Default: "8", check: words(1), Dynamic: true,
+		Doc: "Added to num.network.threads, or to Kafka's 3 if that is not set. The default is added only if num.network.threads is set together with process.roles or zookeeper.connect. A change through the admin API is accepted, but has no effect."},
 	{Name: "socket.send.buffer.bytes", Type: Int, Default: "655360", KafkaDefault: "102400", check: words(-1),
 		Doc: "SO_SNDBUF of a connection, in bytes; -1 is the system default. The kernel caps it at net.core.wmem_max and doubles it, so the default holds a 1 MiB response plus overhead. If the key is not set, a client whose round trip is 0.25 ms or more gets the largest buffer that the system allows, and larger fetch responses. A proxy hides the round trip of the clients behind it; if they are distant, set -1."},
 	{Name: "socket.receive.buffer.bytes", Type: Int, Default: "-1", KafkaDefault: "102400", check: words(-1),

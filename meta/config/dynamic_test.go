@@ -96,6 +96,7 @@ func TestChangeableKeysAct(t *testing.T) {
 		"log.cleaner.io.buffer.size": true, "log.cleaner.io.buffer.load.factor": true, "log.cleaner.io.max.bytes.per.second": true,
 		"errors.deadletterqueue.auto.create.topics.enable": true, "errors.deadletterqueue.topic.name.prefix": true,
 		"transaction.partition.verification.enable": true, "remote.fetch.max.wait.ms": true, "remote.list.offsets.request.timeout.ms": true,
+		ioThreadsKey: true, // it does not, but releases have accepted changes of it
 	}
 	for _, k := range TopicKeys() {
 		if len(k.Synonyms) > 0 {
