@@ -144,6 +144,7 @@ func TestBrokerConfigsChange(t *testing.T) {
 	expect(onBroker, "1", rate, "11 2 false [2:"+rate+"=11]")
 	set("1", operation{rate, opDelete, "-"})
 	expect(onBroker, "1", "node.id", "1 5 true [5:node.id=1]")
+	expect(onBroker, "1", "num.network.threads", "<null> 5 true []")
 	expect(onBroker, "1", "num.io.threads", "8 5 false [5:num.io.threads=8]")
 	expect(onBroker, "1", "num.recovery.threads.per.data.dir", "2 5 true [5:num.recovery.threads.per.data.dir=2]")
 
