@@ -66,6 +66,21 @@ func wantAll(t *testing.T, text string, err error, wants ...string) {
 	}
 }
 
+func TestEachFigureHasOneRow(t *testing.T) {
+	t.Parallel()
+	type figure struct{ scenario, name, side string }
+	tableOf := map[figure]string{}
+	for _, table := range pages.Tables {
+		for _, row := range table.Rows {
+			f := figure{row.Scenario, row.Figure, cmp.Or(row.Side, "kaas")}
+			if first, found := tableOf[f]; found {
+				t.Errorf("%v is in the table %s and again in %s", f, first, table.Name)
+			}
+			tableOf[f] = table.Name
+		}
+	}
+}
+
 func TestVerdictFollowsFromThePrintedCells(t *testing.T) {
 	t.Parallel()
 	slow := runs("ms", 90, 100, 110)
