@@ -25,7 +25,7 @@ func TestReadmeShowsItsLosses(t *testing.T) {
 		"1,000 partitions.\nKafka has more throughput.\nWithout",
 		"**Against Kafka as shipped, Kafka is ahead.**\nkaas has more throughput.\nKafka has lower median latency,")
 	svg, err := readmePlot(lines)
-	if err != nil || strings.Count(svg, `class="worse"`) != 8 || strings.Count(svg, "Kafka is overloaded") != 2 {
+	if err != nil || strings.Count(svg, `class="worse"`) != 10 || strings.Count(svg, "Kafka is overloaded") != 2 {
 		t.Errorf("%v\n%s", err, svg)
 	}
 }

@@ -30,7 +30,7 @@ func sustained(name, scenario string) Table {
 	)
 	rows := []Row{
 		{Load: steady, Label: "median latency", Figure: "steady: ack p50",
-			Claim: "lower median latency"},
+			Claim: "lower median latency", Short: "5,000 records/s: median, ms"},
 		{Load: steady, Label: "p99 latency", Figure: "steady: ack p99",
 			Claim: "lower p99 latency", Short: "5,000 records/s: p99, ms"},
 		{Load: steady, Label: "CPU use", Figure: "steady: share of a core",
@@ -63,6 +63,7 @@ const (
 // Defaults has short runs of both brokers with their default settings. It is also drawn as a plot,
 // with a heading for each sequence of rows with the same label.
 var Defaults = Table{Name: "headline", Rivals: kafka, Rows: []Row{
+	{Load: four, Label: "throughput", Scenario: "produce-4", Figure: "throughput", Floor: "raw-durable"},
 	{Load: sixteen, Label: "throughput", Scenario: "produce-16", Figure: "throughput", Floor: "raw-durable"},
 	{Load: hundred, Label: "throughput", Scenario: "produce-100", Figure: "throughput", Floor: "raw-durable"},
 	{Load: secure, Label: "throughput", Scenario: "tls-tail", Figure: "throughput"},
@@ -195,6 +196,7 @@ func stagesOf(load, scenario string) []Row {
 		{Load: load, Label: "event loops", Scenario: scenario, Figure: "CPU of event loops"},
 		{Load: load, Label: "commit round", Scenario: scenario, Figure: "CPU of the round"},
 		{Load: load, Label: "journal's write", Scenario: scenario, Figure: "CPU of the journal's write"},
+		{Load: load, Label: "commit workers", Scenario: scenario, Figure: "CPU of other goroutines of commits"},
 		{Load: load, Label: "tail writers", Scenario: scenario, Figure: "CPU of tail writers"},
 		{Load: load, Label: LargestShare, Scenario: scenario, Figure: "largest own share of a goroutine"},
 	}
