@@ -79,6 +79,9 @@ func withResults(path string, lines []Line) (string, error) {
 	for name, block := range blocks() {
 		begin, end := "<!-- "+name+": ", "<!-- "+name+" end -->"
 		before, rest, ok := strings.Cut(text, begin)
+		if !ok && strings.Contains(text, end) {
+			return "", fmt.Errorf("the line %q is missing", begin+"make bench-docs -->")
+		}
 		if !ok {
 			continue
 		}

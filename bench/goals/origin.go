@@ -94,10 +94,5 @@ func originWarnings(lines []Line) (text string) {
 		text = "warning: the figures come from several commits or machines; " +
 			"make bench ROWS=page measures all of them at one\n" + originsList(lines)
 	}
-	for _, table := range pages.Tables {
-		if len(linesOf(table.Rows, lines)) == 0 {
-			text += "warning: the table " + table.Name + " has no results\n"
-		}
-	}
 	return text
 }

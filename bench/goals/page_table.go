@@ -30,12 +30,11 @@ func linesOf(rows []pages.Row, lines []Line) []Line {
 	})
 }
 
-// measuredRows returns no rows if none of the table's scenarios has run. Otherwise it returns all
-// rows or an error, so that no loss can be left out.
+// measuredRows returns all rows or an error, so that no loss can be left out.
 func measuredRows(table pages.Table, lines []Line) (rows []measuredRow, err error) {
 	lines = linesOf(table.Rows, lines)
 	if len(lines) == 0 {
-		return nil, nil
+		return nil, noResults(table.Name)
 	}
 	for _, l := range lines {
 		if err := checkPublishable(l); err != nil {
@@ -163,16 +162,11 @@ func acrossMarkdown(rows []measuredRow) string {
 	return markdown(cells, 1, len(cells[0])-1)
 }
 
-const notPublished = "No run is published yet.\n"
-
 // tableBlock is a table of docs/benchmarks.md.
 func tableBlock(table pages.Table, lines []Line) (string, error) {
 	rows, err := measuredRows(table, lines)
 	if err != nil {
 		return "", err
-	}
-	if len(rows) == 0 {
-		return notPublished, nil
 	}
 	if table.Across {
 		return acrossMarkdown(rows), nil

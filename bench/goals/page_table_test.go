@@ -119,9 +119,6 @@ func TestTablesHaveLabelsUnitsAndRanges(t *testing.T) {
 	lineOf(lines, MirrorLag, SourceSide, LagP99).Values = []float64{1}
 	text, err = blocks()["mirror"](lines)
 	wantAll(t, text, err, "| figure | value |\n|---|--:|\n", "| p99 time to a reader of the source | 1.00 ms |\n")
-
-	text, err = blocks()["share"](without(lines, SharePerf))
-	wantAll(t, text, err, notPublished)
 }
 
 func TestPublishChangesAllOrNothing(t *testing.T) {
@@ -139,6 +136,8 @@ func TestPublishChangesAllOrNothing(t *testing.T) {
 	}{
 		{block("summary"), "a.svg", samplePages(), ""},
 		{block("summary"), "", nil, "no results"},
+		{block("summary"), "", without(samplePages(), SharePerf), "no results for its share table"},
+		{block("summary") + "<!-- link end -->\n", "", samplePages(), "link: make bench-docs"},
 		{block("headline"), "", withoutKafka, `backlog has no "CPU per GB" of kafka`},
 		{block("summary"), "a.svg", without(samplePages(), "produce-16"), "produce-16 has no"},
 		{block("mirror"), "", without(samplePages(), MirrorLag), MirrorLag + " has no"},
@@ -184,13 +183,12 @@ func TestOriginIsNamedOnceOrListed(t *testing.T) {
 	lag.Dirty, lag.Values = true, lag.Values[:2]
 	cold := *lineOf(lines, MirrorCPU, MirrorMakerSide, CPUPerGB)
 	cold.Name, cold.Note = WarmUp, "not known to be warm"
-	lines = without(append(lines, cold), SharePerf)
+	lines = append(lines, cold)
 	const listed = "- `mirror-lag`: commit c0ffee+, on a CPU"
 	text, err = originBlock(lines)
 	wantAll(t, text, err, "several commits", listed, "`mirror-lag` are from fewer than three runs",
 		"not settled in some runs of `mirror-cpu`")
-	wantAll(t, originWarnings(lines), nil, "warning: the figures come from several commits", listed,
-		"the table share has no results")
+	wantAll(t, originWarnings(lines), nil, "warning: the figures come from several commits", listed)
 }
 
 // Twice as bad and twice as good are bars of the same length, on opposite sides of the axis.

@@ -94,9 +94,6 @@ func defaultsPlot(lines []Line) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if len(rows) == 0 {
-		return "", noResults(pages.Defaults.Name)
-	}
 	var bars []bar
 	for _, r := range rows {
 		group := r.Label + ", " + cmp.Or(r.Unit, r.value.Unit)

@@ -44,9 +44,6 @@ func sustainedRowsOf(lines []Line) (s sustainedRows, err error) {
 	if s.local, err = measuredRows(pages.LocalDisk, lines); err != nil {
 		return s, err
 	}
-	if len(s.cloud) == 0 || len(s.local) == 0 {
-		return s, noResults("summary")
-	}
 	lines = linesOf(slices.Concat(pages.CloudDisk.Rows, pages.LocalDisk.Rows), lines)
 	if len(distinct(lines, func(l Line) string { return l.Host.CPU })) > 1 {
 		return s, errors.New("the README's results are from several machines; run make bench ROWS=readme")

@@ -11,12 +11,10 @@ import (
 
 // cpuExampleBlock applies the rule for CPU to a measured cost.
 func cpuExampleBlock(lines []Line) (string, error) {
-	rows, err := measuredRows(pages.Table{Rows: []pages.Row{pages.CPUExample}}, lines)
+	table := pages.Table{Name: "cpu-example", Rows: []pages.Row{pages.CPUExample}}
+	rows, err := measuredRows(table, lines)
 	if err != nil {
 		return "", err
-	}
-	if len(rows) == 0 {
-		return notPublished, nil
 	}
 	const megabytesPerSecond = 400
 	cost := printed(rows[0].value.Median)
@@ -84,9 +82,6 @@ func capacityBlock(lines []Line) (string, error) {
 	all, err := capacities(lines)
 	if err != nil {
 		return "", err
-	}
-	if len(all) == 0 {
-		return notPublished, nil
 	}
 	cells := [][]string{{"load", "can keep busy"}}
 	for _, cores := range capacityCores {
