@@ -166,8 +166,23 @@ func TestLargeFramesShareMemory(t *testing.T) {
 		})
 	}
 	group.Wait()
-	// Two hold all of it, a third waits and dies, a fourth gets its turn when the first two are gone.
-	other, third, fourth := dial(t, addr), dial(t, addr), dial(t, addr)
+	reset(t, stalled)
+	testutil.Await(t, "all memory is back", func() bool { return reserved() == 0 })
+}
+
+// Two frames hold all memory. A third waits and dies, and a fourth gets its turn when the first is gone.
+func TestLargeFramesWaitForMemory(t *testing.T) {
+	t.Parallel()
+	const size = 4 << 20
+	// A third frame must not fit. If its sender is slow, a review moves it to the lane of silent
+	// peers, whose only frame may fill the share.
+	server, addr := startServer(t, &testHandler{frame: echo}, func(c *Config) {
+		c.Memory = &budget.Budget{Requests: budget.NewShare("requests", 3*size-1)}
+	})
+	payload := randomBytes(testutil.Rand(t), size)
+	reserved := server.frames.lanes[laneHuge].heldBytes.Load
+	stalled, other, third, fourth := dial(t, addr), dial(t, addr), dial(t, addr), dial(t, addr)
+	send(t, stalled, frameOf(payload)[:2<<20])
 	send(t, other, frameOf(payload)[:2<<20])
 	testutil.Await(t, "two frames hold all memory", func() bool { return reserved() == 2*size })
 	waits := func(n int) func() bool {
@@ -184,7 +199,8 @@ func TestLargeFramesShareMemory(t *testing.T) {
 		t.Error("the fourth frame came back changed")
 	}
 	reset(t, other)
-	testutil.Await(t, "all memory is back", func() bool { return reserved() == 0 })
+	silent := server.frames.lanes[laneHugeSilent].heldBytes.Load
+	testutil.Await(t, "all memory is back", func() bool { return reserved()+silent() == 0 })
 }
 
 // A flood of requests whose replies are withheld: reading stops at the limit of requests in flight and goes on when

@@ -106,7 +106,7 @@ func TestOverTLSWithFloods(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
 	runEach(t, TestEverythingAtOnce, TestEverythingWhileConnectionsMove, TestLargeFramesShareMemory, TestPauseAndResumeUnderFlood,
-		TestHeldFramesKeepTheirBytes, TestHalfClosedPeerGetsALargeReply)
+		TestLargeFramesWaitForMemory, TestHeldFramesKeepTheirBytes, TestHalfClosedPeerGetsALargeReply)
 }
 
 func runEach(t *testing.T, tests ...func(*testing.T)) {
