@@ -42,7 +42,7 @@ func (c *Conn) receive(n int, full bool) {
 	if c.kernel.path != nil {
 		c.noteReceived(n)
 	}
-	if c.refused || c.lingering {
+	if c.refused || c.isEnding() {
 		return
 	}
 	h := &c.loop.chunk
@@ -64,11 +64,14 @@ func (c *Conn) receive(n int, full bool) {
 			c.endTurn(from, to)
 			return
 		}
-		if from < to && !(ahead && c.frame == nil && c.mayTakeFrame()) {
+		// Other goroutines can change the answer, so it is asked for once. A yes and then a no would
+		// return without keeping chunk[from:to].
+		nextFrame := ahead && c.frame == nil && c.mayTakeFrame()
+		if from < to && !nextFrame {
 			c.keepRest(h.buf.B[from:to])
 			return
 		}
-		if !more || c.awaitingMemory || c.frame == nil && !(ahead && c.mayTakeFrame()) {
+		if !more || c.awaitingMemory || c.frame == nil && !nextFrame {
 			return
 		}
 		if from == to {
