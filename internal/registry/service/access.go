@@ -29,9 +29,11 @@ func resourceOf(subject string) (auth.ResourceType, string) {
 	return auth.ResourceTopic, name
 }
 
+func (s *Service) hasAllRights(c Caller) bool { return c.Trusted || s.options.Authorizer == nil }
+
 // may is for leaving things out of a list, which is no denial.
 func (s *Service) may(c Caller, op auth.Operation, subject string) bool {
-	if c.Trusted || s.options.Authorizer == nil {
+	if s.hasAllRights(c) {
 		return true
 	}
 	resource, name := resourceOf(subject)

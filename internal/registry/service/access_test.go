@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kaas/auth"
+	"kaas/internal/registry/format"
 	"kaas/internal/registry/service"
 	"kaas/internal/registry/state"
 	"kaas/internal/testkit/memregistry"
@@ -246,5 +247,48 @@ func TestChangesAreAudited(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("audited:\n%s", strings.Join(got, "\n"))
+	}
+}
+
+func TestAnEqualSchemaDoesNotRevealAHiddenText(t *testing.T) {
+	const plain, commented = `syntax = "proto3"; message M {}`, "// secret\nsyntax = \"proto3\"; message M {}"
+	proto := func(subject, text string) service.Request {
+		return service.Request{Subject: subject, Content: state.Content{Type: format.Protobuf, Text: text}}
+	}
+	for name, c := range map[string]struct {
+		rights, text string
+		imports      bool
+		code         int
+		sharesID     bool
+	}{
+		"hidden":            {rights: "WRITE:orders", text: plain},
+		"hidden, same text": {rights: "WRITE:orders", text: commented, sharesID: true},
+		"visible":           {rights: "WRITE:orders DESCRIBE:hidden", text: plain, sharesID: true},
+		"hidden import": {
+			rights: "WRITE:orders " + alterCluster, text: plain, imports: true, code: state.CodeNotPermitted,
+		},
+		"visible import": {
+			rights: "WRITE:orders DESCRIBE:hidden " + alterCluster, text: plain, imports: true, sharesID: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, _, _ := guarded(t)
+			hidden, err := s.Register(t.Context(), trusted, proto("hidden-value", commented))
+			testutil.Must(t, err)
+			r := proto("orders-key", c.text)
+			if c.imports {
+				testutil.Must(t, s.SetMode(t.Context(), trusted, r.Subject, "IMPORT", false))
+				r.ID = &hidden.Schema.ID
+			}
+			got, err := s.Register(t.Context(), with(c.rights), r)
+			expect(t, c.code, code(got, err))
+			if err != nil {
+				return
+			}
+			sameID, text := got.Schema.ID == hidden.Schema.ID, got.Schema.Text()
+			if sameID != c.sharesID || strings.Contains(text, "secret") != c.sharesID {
+				t.Errorf("got id %d with %q; the hidden id is %d", got.Schema.ID, text, hidden.Schema.ID)
+			}
+		})
 	}
 }

@@ -200,6 +200,7 @@ func (c *candidate) judge(byManifest bool) (change state.Change, warnings []stri
 		return change, nil, err
 	}
 	change.Content, change.Identity = new(c.Content), c.identity()
+	change.VisibleIDs = c.visibleIDs(change.Identity)
 	if c.ID != nil {
 		err = c.adoptStoredText(change.Content)
 	}
@@ -239,10 +240,26 @@ func (c *candidate) checkPermitted(byManifest bool) error {
 	return nil
 }
 
+// visibleIDs keeps a caller from reading the comments of a hidden schema by registering an equal
+// one. It lists the allowed ids, so that it also holds for a schema that only the leader knows yet.
+func (c *candidate) visibleIDs(identity string) *[]int32 {
+	if identity == "" || c.hasAllRights(c.caller) {
+		return nil
+	}
+	ids := []int32{}
+	for schema := range c.image.SchemasWithIdentity(state.ContextOf(c.Subject), identity) {
+		if c.visibleUse(c.image, c.caller, schema) != nil {
+			ids = append(ids, schema.ID)
+		}
+	}
+	return &ids
+}
+
 // adoptStoredText lets an import give a known id to another subject, with another text of its schema.
 func (c *candidate) adoptStoredText(content *state.Content) error {
 	stored := c.image.Schema(state.ContextOf(c.Subject), *c.ID)
-	if stored == nil || !sameReferences(stored.Context, stored.References, content.References) {
+	if stored == nil || c.visibleUse(c.image, c.caller, stored) == nil ||
+		!sameReferences(stored.Context, stored.References, content.References) {
 		return nil
 	}
 	same, err := c.sameText(stored, false)

@@ -36,6 +36,9 @@ type Change struct {
 	ID       *int32   `json:"id,omitempty"`
 	Content  *Content `json:"content,omitempty"`
 	Identity string   `json:"identity,omitempty"`
+	// VisibleIDs, unless nil, are the only ids that Identity may select. Their text can differ from
+	// Content, and the caller will be able to read it.
+	VisibleIDs *[]int32 `json:"visibleIds,omitempty"`
 	// Digest is the Image.Digest that the registration was checked with.
 	Digest string `json:"digest,omitempty"`
 

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/google/uuid"
 )
@@ -156,8 +157,11 @@ func (b *batch) schemaFor(context string, c Change) (*Schema, *Refusal) {
 		}
 		return newSchema(context, *c.ID, b.guidFor(content, sum), content, c.Identity), nil
 	}
-	if known := b.schemaWith(context, sum, c.Identity); known != nil {
+	if known := b.schemaWith(context, sum); known != nil {
 		return known, nil
+	}
+	if equal := b.equalSchema(context, c); equal != nil {
+		return equal, nil
 	}
 	highest := max(b.HighestID(context), b.idFloor)
 	if highest == math.MaxInt32 {
@@ -165,6 +169,16 @@ func (b *batch) schemaFor(context string, c Change) (*Schema, *Refusal) {
 			ContextName(context))
 	}
 	return newSchema(context, highest+1, b.guidFor(content, sum), content, c.Identity), nil
+}
+
+// equalSchema returns a schema with the change's identity and another text, or nil.
+func (b *batch) equalSchema(context string, c Change) (found *Schema) {
+	for s := range b.SchemasWithIdentity(context, c.Identity) {
+		if c.VisibleIDs == nil || slices.Contains(*c.VisibleIDs, s.ID) {
+			found = s
+		}
+	}
+	return found
 }
 
 // guidFor keeps a GUID from meaning two schemas. The MD5 leaves out the type and the borders

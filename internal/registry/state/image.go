@@ -200,22 +200,28 @@ func (i *Image) SchemasWithGUID(guid uuid.UUID) iter.Seq[*Schema] {
 	return values(i.byGUID.withPrefix(string(guid[:])))
 }
 
-// schemaWith returns the highest id of a context that has this content or this identity, or nil.
-func (i *Image) schemaWith(context string, sum Sum, identity string) (found *Schema) {
+// schemaWith returns the highest id of a context that has this content, or nil.
+func (i *Image) schemaWith(context string, sum Sum) (found *Schema) {
 	for _, s := range i.byContent.withPrefix(contentKey(context, string(sum[:]))) {
 		if s.Context == context && s.sum == sum {
 			found = s
 		}
 	}
-	if found != nil || identity == "" {
-		return found
-	}
-	for _, s := range i.byContent.withPrefix(contentKey(context, identity)) {
-		if s.Context == context && s.identity == identity {
-			found = s
+	return found
+}
+
+// SchemasWithIdentity yields the schemas of a context that were registered with an identity.
+func (i *Image) SchemasWithIdentity(context, identity string) iter.Seq[*Schema] {
+	return func(yield func(*Schema) bool) {
+		if identity == "" {
+			return
+		}
+		for _, s := range i.byContent.withPrefix(contentKey(context, identity)) {
+			if s.Context == context && s.identity == identity && !yield(s) {
+				return
+			}
 		}
 	}
-	return found
 }
 
 // contentKey shortens the hash to save memory, so a match must be verified.
