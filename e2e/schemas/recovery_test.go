@@ -134,6 +134,61 @@ func TestRestoreUsesNoIDAgain(t *testing.T) {
 	}
 }
 
+func TestRestoreOfTheTopicAloneUsesNoIDAgain(t *testing.T) {
+	t.Parallel()
+	ids, backup := issued{}, t.TempDir()
+	b := harness.StartBroker(t, harness.Options{SchemaRegistry: true})
+	ids.add(t, b, "Saved")
+	kaas(t, "backup", backup, "--config", b.ConfigFile())
+	ids.add(t, b, "Lost")
+	kaas(t, "restore", backup, "--topic", "_schemas", "--config", b.ConfigFile())
+	b.StopCleanly()
+	b.Start()
+	ids.add(t, b, "Replaced") // the download must not move this topic's ids behind the gap
+	b.StopCleanly()
+
+	b = harness.StartBroker(t, harness.Options{LogDir: b.LogDir})
+	kaas(t, "trash", "restore", "_schemas", "--replace", "--config", b.ConfigFile())
+	b.StopCleanly()
+
+	b = harness.StartBroker(t, harness.Options{SchemaRegistry: true, LogDir: b.LogDir})
+	ids.add(t, b, "Restored")
+	ids.add(t, b, "Next")
+	ids.check(t, b, "Saved", "Restored", "Next")
+}
+
+func TestRestoreAfterAnUndoneOneUsesNoIDAgain(t *testing.T) {
+	t.Parallel()
+	ids := issued{}
+	b := harness.StartBroker(t, harness.Options{SchemaRegistry: true})
+	ids.add(t, b, "Saved")
+	swap := func() {
+		b.StopCleanly()
+		b = harness.StartBroker(t, harness.Options{LogDir: b.LogDir})
+		kaas(t, "trash", "restore", "_schemas", "--replace", "--config", b.ConfigFile())
+		b.StopCleanly()
+		b = harness.StartBroker(t, harness.Options{SchemaRegistry: true, LogDir: b.LogDir})
+	}
+	restore := func() {
+		backup := t.TempDir()
+		kaas(t, "backup", backup, "--config", b.ConfigFile())
+		kaas(t, "restore", backup, "--topic", "_schemas", "--config", b.ConfigFile())
+		swap()
+	}
+	restore()
+	ids.add(t, b, "Undone")
+	swap()
+	kaas(t, "trash", "purge", "_schemas", "--yes", "--config", b.ConfigFile())
+	restore()
+	ids.add(t, b, "Restored")
+	ids.check(t, b, "Saved", "Restored")
+	for key, schema := range ids {
+		if schema == record("Restored") && key.id < 20_000 {
+			t.Errorf("the id %v is within reach of the first restore's ids", key)
+		}
+	}
+}
+
 // confluentRecords follow the published format of Confluent's _schemas. No such registry wrote them.
 var confluentRecords = [][2]string{
 	{`{"keytype":"NOOP","magic":0}`, ""},

@@ -10,8 +10,10 @@ import (
 	"kaas/internal/base/absence"
 	"kaas/internal/base/restorenote"
 	"kaas/internal/base/schematopic"
+	"kaas/internal/base/uncached"
 	"kaas/internal/registry/schemalog"
 	"kaas/logstore"
+	"kaas/logstore/layout"
 	"kaas/meta"
 )
 
@@ -21,13 +23,13 @@ func (s *Server) openSchemaLog(creator meta.TopicCreator) (meta.TopicCreator, er
 	if !s.servesSchemas() {
 		return creator, nil
 	}
-	restored, err := s.lastRestore()
+	restored, err := s.volumeRestore()
 	if err != nil {
-		return nil, fmt.Errorf("the schema registry cannot tell whether it must skip ids: %w", err)
+		return nil, err
 	}
 	o := schemalog.Options{
 		Logger: s.logger, Images: s.images, Config: s.config, Restored: restored,
-		Create: s.createSchemaTopic, CheckEmpty: s.checkEmptySchemaTopic,
+		Create: s.createSchemaTopic, CheckEmpty: s.checkEmptySchemaTopic, TopicRestores: s.topicRestores,
 	}
 	if i := s.incarnation; i != nil {
 		o.Cluster = &schemalog.Cluster{Peers: i.peers, Leader: i.schemaLeader, ConfirmFence: s.store.ConfirmFence}
@@ -36,13 +38,36 @@ func (s *Server) openSchemaLog(creator meta.TopicCreator) (meta.TopicCreator, er
 	return schemaOwner{creator, s.schemaLog}, nil
 }
 
-func (s *Server) lastRestore() (*restorenote.Note, error) {
+// homeVolume returns the home directory, or the root of a cluster's home volume.
+func (s *Server) homeVolume() (_ uncached.Volume, dir string) {
+	fsys, _ := s.store.TrashDir()
+	notes := absence.At(fsys, s.store.Known().Home())
+	return notes.Volume, filepath.Dir(notes.Dir)
+}
+
+func (s *Server) volumeRestore() (*restorenote.Note, error) {
 	if _, inMemory := s.mode.logDirs(); inMemory {
 		return nil, nil
 	}
-	fsys, _ := s.store.TrashDir()
-	notes := absence.At(fsys, s.store.Known().Home())
-	return restorenote.Read(notes.Volume, filepath.Dir(notes.Dir))
+	volume, dir := s.homeVolume()
+	note, err := restorenote.Read(volume, filepath.Join(dir, restorenote.Name))
+	return note, explainRestoreNote(err)
+}
+
+func (s *Server) topicRestores(id meta.UUID) ([]restorenote.Note, error) {
+	if _, inMemory := s.mode.logDirs(); inMemory {
+		return nil, nil
+	}
+	volume, dir := s.homeVolume()
+	notes, err := restorenote.ReadTopic(volume, filepath.Join(dir, layout.TrashName), id)
+	return notes, explainRestoreNote(err)
+}
+
+func explainRestoreNote(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("the schema registry cannot tell whether it must skip ids: %w", err)
 }
 
 // schemaOwner implements the broker's interface of that name.

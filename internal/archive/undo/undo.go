@@ -17,6 +17,8 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/restorenote"
+	"kaas/internal/base/schematopic"
 	"kaas/internal/base/sizetext"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/lifecycle"
@@ -90,6 +92,16 @@ func (t target) checkRoom(sizeBytes int64) error {
 	return err
 }
 
+// noteRestoredSchemas has the schema registry skip the ids that it may have given out since the cut.
+func (t target) noteRestoredSchemas(c *choice, cut time.Time) error {
+	if c.name != schematopic.Name {
+		return nil
+	}
+	note := restorenote.Note{RestoredMs: time.Now().UnixMilli(), CutMs: cut.UnixMilli()}
+	path := filepath.Join(t.trash.Path, restorenote.TopicName(c.newID))
+	return vfs.WriteFileAtomic(vfs.OS, path, t.trash.Path, note.Encode())
+}
+
 // Topic puts the topic with this name or id, as the backup in o has it, into the trash of o.LogDirs.
 //
 // The topic gets a new id. The old one may still be in use, and if it was deleted, brokers and the archiver
@@ -147,6 +159,9 @@ func Topic(ctx context.Context, o backup.Options, wanted string) (r Result, err 
 	}
 	if unusedPin != nil && time.Since(time.UnixMilli(unusedPin.TimeMs)) > bucket.PinTime {
 		return r, fmt.Errorf("the restore took more than %v, for which the bucket keeps the tiered records; run it again", bucket.PinTime)
+	}
+	if err := t.noteRestoredSchemas(c, r.Began); err != nil {
+		return r, err
 	}
 	unusedPin = nil // even a failure may leave partitions on the volume from here on
 	r.Partitions, r.SizeBytes, r.Clustered = int(r.Entry.Partitions()), r.Entry.SizeBytes, t.pool != nil

@@ -224,6 +224,28 @@ func TestIDsAreSkippedOnceForEachLoss(t *testing.T) {
 	}
 }
 
+func TestTopicThatIsRestoredBehindARunningRegistrySkipsIDs(t *testing.T) {
+	c := newCluster(t)
+	var readable atomic.Bool
+	n := c.start(func(o *Options) {
+		o.TopicRestores = func(id meta.UUID) ([]restorenote.Note, error) {
+			if id != firstID || !readable.Load() {
+				return nil, errors.New("unreadable")
+			}
+			return []restorenote.Note{{CutMs: 1000, RestoredMs: 6000}}, nil
+		}
+	})
+	d := c.newDisk().add(written(t, "a", 1))
+	end := d.log.LogEndOffset()
+	if r := n.impatient().lead(d).post("b"); r.Code == 0 || d.log.LogEndOffset() != end {
+		t.Fatalf("without the note: %+v, and the log grew from %d to %d", r, end, d.log.LogEndOffset())
+	}
+	readable.Store(true)
+	testutil.Await(t, "the shard has loaded again", n.Leads)
+	n.leaderWait.Store(int64(leaderWait))
+	n.register("b", 2+limits.RegistrySkippedIDs+5)
+}
+
 func TestMirroredCopyIsReadOnlyUntilItsPromotion(t *testing.T) {
 	c := newCluster(t)
 	settings := compacted()

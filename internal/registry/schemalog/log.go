@@ -54,6 +54,8 @@ type Options struct {
 	CheckEmpty func() error
 	// Restored is the last restore of the volume, or nil.
 	Restored *restorenote.Note
+	// TopicRestores is restorenote.ReadTopic. A topic can be restored while the broker runs.
+	TopicRestores func(meta.UUID) ([]restorenote.Note, error)
 	// Cluster is nil outside cluster mode.
 	Cluster *Cluster
 }

@@ -25,6 +25,8 @@ type writer struct {
 	unappended bool
 	// mirrored says whether the log had followed a source at the load.
 	mirrored bool
+	// rollbacks are those that the log had behind it at the load.
+	rollbacks []state.Rollback
 	// err refuses all changes.
 	err error
 }
@@ -79,6 +81,9 @@ func (l shardLog) Replay(ctx context.Context, _ func(batch.View) error) (endOffs
 			continue
 		}
 		w := &writer{partition: p, editor: s.image.Edit(), end: s.position.end, mirrored: p.log.Mirror() != nil}
+		if w.rollbacks, err = p.rollbacks(); err != nil {
+			return 0, err
+		}
 		p.writer.Store(w)
 		return w.end, nil
 	}
@@ -112,7 +117,7 @@ type machine struct {
 func (m *machine) Loaded(t *coord.Turn) {
 	w := m.owner.local.Load().writer.Load()
 	m.writer = w
-	for _, rollback := range rollbacks(m.owner.o.Restored, w.partition.log.Mirror()) {
+	for _, rollback := range w.rollbacks {
 		m.skipIDs(t, rollback)
 	}
 }
