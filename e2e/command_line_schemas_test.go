@@ -75,6 +75,7 @@ func TestCommandLineWithTheBuiltInRegistry(t *testing.T) {
 	}
 	c.fails("", "schemas delete shared/money", "42206")
 	c.fails("", "schemas delete orders-value --version 0", "at least 1")
+	c.fails("", "schemas show --id 99999999999", "at most 2147483647")
 	c.fails("", "schemas delete orders-value --permanent", "without --permanent first")
 	c.prints("schemas delete orders-value --version 2", "version 2 of subject orders-value deleted\n")
 	c.shows("schemas list orders-value --deleted", "1 1 AVRO - false orders-value 2 2 AVRO - true")

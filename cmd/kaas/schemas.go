@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -30,10 +31,11 @@ func (f *clientFlags) schemas(cmd *cobra.Command, command func(context.Context, 
 	return cli.RunSchemas(cmd.Context(), f.options(cmd), command)
 }
 
-// refuseBelowOne keeps a version or an id of 0 from meaning that the flag was left out.
-func refuseBelowOne(cmd *cobra.Command, name string, value int) error {
-	if cmd.Flags().Changed(name) && value < 1 {
-		return fmt.Errorf("--%s must be at least 1", name)
+// checkSchemaNumber refuses a version or an id that no registry has. A 0 would mean that the flag
+// was left out.
+func checkSchemaNumber(cmd *cobra.Command, name string, value int) error {
+	if cmd.Flags().Changed(name) && (value < 1 || value > math.MaxInt32) {
+		return fmt.Errorf("--%s must be at least 1 and at most %d", name, math.MaxInt32)
 	}
 	return nil
 }
@@ -77,7 +79,8 @@ Schema are indented. -o json prints the stored text with its id, version and ref
 			if len(args) > 0 {
 				at.Subject = args[0]
 			}
-			if err := cmp.Or(refuseBelowOne(cmd, "version", at.Version), refuseBelowOne(cmd, "id", at.ID)); err != nil {
+			err := cmp.Or(checkSchemaNumber(cmd, "version", at.Version), checkSchemaNumber(cmd, "id", at.ID))
+			if err != nil {
 				return err
 			}
 			return f.schemas(cmd, func(ctx context.Context, s *cli.SchemaSession) error { return s.ShowSchema(ctx, at) })
@@ -138,7 +141,7 @@ Records that have such a schema can then no longer be decoded.`,
 		Example: "  kaas schemas delete orders-value --version 3\n  kaas schemas delete orders-value\n" +
 			"  kaas schemas delete orders-value --permanent",
 		RunE: func(cmd *cobra.Command, subjects []string) error {
-			err := refuseBelowOne(cmd, "version", d.Version)
+			err := checkSchemaNumber(cmd, "version", d.Version)
 			if err == nil && !yes {
 				err = cli.ConfirmSchemaDeletion(cmd.Context(), f.options(cmd), d.Describe(subjects))
 			}

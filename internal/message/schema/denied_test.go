@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"kaas/internal/testkit/testutil"
 )
@@ -28,5 +31,13 @@ func TestDeniedSchemaDoesNotStopTheOthers(t *testing.T) {
 	}
 	if decoded, err := registry.Decode(t.Context(), Part{Role: Value, Data: []byte{0, 0, 0, 0, 2, 14}}); err != nil || string(decoded.JSON) != "7" {
 		t.Errorf("the other schema: %s, %v", decoded.JSON, err)
+	}
+}
+
+func TestFailingRegistryIsNotTakenForAWrongURL(t *testing.T) {
+	t.Parallel()
+	err := explain(&sr.ResponseError{StatusCode: http.StatusInternalServerError, ErrorCode: 50001})
+	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "50001; kaas schemas list") {
+		t.Errorf("got %v", err)
 	}
 }

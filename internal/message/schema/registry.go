@@ -272,6 +272,9 @@ func explain(err error) error {
 		return fmt.Errorf("%w: it refuses the login with status %d; %s", ErrUnavailable, refused.StatusCode, LoginAdvice)
 	case refused.StatusCode == http.StatusNotFound && refused.ErrorCode > http.StatusNotFound, refused.StatusCode == http.StatusUnprocessableEntity:
 		return errNoSchema
+	case refused.ErrorCode >= 100*http.StatusInternalServerError: // only a registry has such codes
+		return fmt.Errorf("%w: it answers with the error %d; kaas schemas list prints the reason",
+			ErrUnavailable, refused.ErrorCode)
 	}
 	return fmt.Errorf("%w: it answers with status %d; check schema.registry.url", ErrUnavailable, refused.StatusCode)
 }

@@ -156,11 +156,13 @@ func (s *SchemaSession) explain(err error) error {
 	case refused.StatusCode == http.StatusForbidden:
 		text += "; log in as another user, or have an ACL added"
 	case code == codeNoSubject:
-		text += "; see kaas schemas list"
+		text += "; see kaas schemas list --deleted"
 	case code == codeNoVersion:
 		text += "; kaas schemas list SUBJECT shows the versions"
 	case code == codeSubjectNotDeleted, code == codeVersionNotDeleted:
 		text = fmt.Sprintf("it is not soft-deleted (%d); delete it without --permanent first", code)
+	case code == codeSubjectDeleted, code == codeVersionDeleted:
+		text = fmt.Sprintf("it is soft-deleted already (%d); --permanent removes it", code)
 	}
 	return registryRefusal{text, refused}
 }

@@ -122,3 +122,17 @@ func TestAnotherServersPageIsNeitherQuotedNorASuccess(t *testing.T) {
 		}
 	}
 }
+
+func TestSecondDeletionNamesTheFlag(t *testing.T) {
+	t.Parallel()
+	deleted := func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprint(w, `{"error_code":40404,"message":"Add permanent=true to remove it."}`)
+	}
+	got := against(t, deleted, func(ctx context.Context, s *SchemaSession) error {
+		return s.DeleteSchemas(ctx, []string{"a"}, SchemaDeletion{})
+	})
+	if want := "subject a: it is soft-deleted already (40404); --permanent removes it"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
