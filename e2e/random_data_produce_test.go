@@ -186,6 +186,13 @@ type dataWriter struct {
 	epoch     int16
 	sequences map[string]int32       // the next of a partition
 	written   map[string][]dataBatch // the last ones
+	// newest is the last batch of each partition. It can be of an older epoch, and so not in written.
+	newest map[string]appendedBatch
+}
+
+type appendedBatch struct {
+	batch  dataBatch
+	offset int64
 }
 
 // dataTransaction is a transactional producer.
@@ -199,7 +206,10 @@ type dataTransaction struct {
 // makeProducers begins two idempotent and two transactional ones.
 func (w *dataWalk) makeProducers() error {
 	for i := range int64(2) {
-		w.writers = append(w.writers, &dataWriter{id: unknownProducer + 1 + i, sequences: map[string]int32{}, written: map[string][]dataBatch{}})
+		w.writers = append(w.writers, &dataWriter{
+			id: unknownProducer + 1 + i, sequences: map[string]int32{},
+			written: map[string][]dataBatch{}, newest: map[string]appendedBatch{},
+		})
 	}
 	for i := range 2 {
 		x := &dataTransaction{id: fmt.Sprintf("x%d-%s", i, w.unique)}
@@ -301,6 +311,7 @@ func produceInSequence(w *dataWalk, a *dataActor) error {
 		x.epoch = pick(w.random, int16(0), 3)
 		clear(x.sequences)
 		clear(x.written)
+		clear(x.newest)
 		d.producer, d.epoch, d.sequence = x.id, x.epoch, pick(w.random, int32(0), 0, 7, 1<<31-1, 1<<31-2)
 	case 9:
 		w.spoil(d)
@@ -310,7 +321,11 @@ func produceInSequence(w *dataWalk, a *dataActor) error {
 	if err != nil || answers[0] == nil {
 		return err
 	}
-	if d.producer == x.id && answers[0].(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0 {
+	answer := answers[0].(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	if d.producer == x.id && answer.ErrorCode == 0 {
+		if newest, found := x.newest[key]; !found || answer.BaseOffset > newest.offset {
+			x.newest[key] = appendedBatch{*d, answer.BaseOffset}
+		}
 		if d.epoch != x.epoch {
 			return nil
 		}

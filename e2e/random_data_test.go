@@ -185,10 +185,11 @@ func (w *dataWalk) readAgain() error {
 	for _, topic := range w.topics {
 		for i := range topic.logs {
 			for _, x := range w.writers {
-				written := x.written[fmt.Sprint(topic.name, i)]
+				// After a restart, Kafka recognizes only a producer's last batch.
+				newest, found := x.newest[fmt.Sprint(topic.name, i)]
+				last := newest.batch
 				// Kafka forgets a producer by what its records say, kaas by when it wrote.
-				if len(written) > 0 && (topic.stamped() || written[len(written)-1].max > w.startMs-12*60*60_000) {
-					last := written[len(written)-1]
+				if found && (topic.stamped() || last.max > w.startMs-12*60*60_000) {
 					if _, err := w.write(a, 9, -1, nil, []writtenPart{{topic: topic, partition: int32(i), batch: &last}}, false); err != nil {
 						return err
 					}
