@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/commit"
@@ -76,6 +77,8 @@ func newLargeRounds(t *testing.T) *largeRounds {
 	}, func(o *Options) {
 		o.FS.(*vfs.Faulty).FS = r.mem
 		o.FS, o.JournalBytes = readHookFS{o.FS, r}, largeRoundHalfBytes
+		// A busy machine must not look like a slow volume, on which these batches skip the journal.
+		o.Uptime = func() time.Duration { return time.Second }
 	})
 	r.pipeline = r.s.dirs[0].Commits
 	for i := range largeRoundLogs {

@@ -268,6 +268,8 @@ type numbers struct {
 	model crashModel
 
 	acked, start int64 // when the clones were made
+	// appending keeps the sequence numbers in order when a fault hook appends too.
+	appending sync.Mutex
 }
 
 func (n *numbers) note() { n.acked, n.start = n.model.acked.Load(), n.model.start.Load() }
@@ -291,15 +293,28 @@ func (n *numbers) open() {
 	})
 }
 
+// appendNext returns the offset after the record. If mayBuffer is set, three of four are buffered.
+func (n *numbers) appendNext(mayBuffer bool) (end int64, _ error) {
+	n.appending.Lock()
+	defer n.appending.Unlock()
+	i := n.model.tried.Add(1) - 1
+	o := AppendOptions{AwaitsCommit: mayBuffer && i%4 != 0}
+	r, err := n.p.Append(produced(7, 0, int32(i), false, fmt.Sprint(i)), o)
+	if err == nil && r.BaseOffset != i {
+		err = fmt.Errorf("record %d got offset %d", i, r.BaseOffset)
+	}
+	return i + 1, err
+}
+
 func (n *numbers) produce(count int) {
 	n.t.Helper()
 	for range count {
-		i := n.model.tried.Add(1) - 1
-		o := AppendOptions{AwaitsCommit: i%4 != 0} // buffered and written records in turn
-		if r := putWith(n.t, n.p, produced(7, 0, int32(i), false, fmt.Sprint(i)), o); r.BaseOffset != i {
-			n.t.Fatalf("record %d got offset %d", i, r.BaseOffset)
+		end, err := n.appendNext(true)
+		if err != nil {
+			n.t.Fatal(err)
 		}
-		n.model.acked.Store(i + 1)
+		await(n.t, n.p, end)
+		n.model.acked.Store(end)
 	}
 }
 

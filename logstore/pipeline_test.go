@@ -223,13 +223,12 @@ func TestActiveHalfGrowsWhileTheWriteBackIsLate(t *testing.T) {
 // appendDuringWriteOut has the next write-out of the log meet an append, so that the sync after it
 // covers only a part of the file. The returned function waits for that append's commit.
 func (n *numbers) appendDuringWriteOut() (wait func()) {
-	appended := make(chan int64, 1)
+	var end int64
+	appended := make(chan error, 1)
 	appendOnce := sync.OnceFunc(func() {
-		i := n.model.tried.Add(1) - 1
-		if _, err := n.p.Append(produced(7, 0, int32(i), false, fmt.Sprint(i)), AppendOptions{}); err != nil {
-			n.t.Error(err)
-		}
-		appended <- i + 1
+		var err error
+		end, err = n.appendNext(false)
+		appended <- err
 	})
 	fault := func(op vfs.Op) error {
 		if isLogOp(op, vfs.OpWriteOut) {
@@ -242,9 +241,11 @@ func (n *numbers) appendDuringWriteOut() (wait func()) {
 		if len(n.p.log.Segments().All) > 1 { // after a roll the janitor may sync first, without a write-out
 			appendOnce()
 		}
-		end := <-appended
+		if err := <-appended; err != nil {
+			n.t.Fatal(err)
+		}
 		await(n.t, n.p, end)
-		n.model.acked.Store(end)
+		n.model.acked.Store(max(end, n.model.acked.Load()))
 	}
 }
 
