@@ -3,6 +3,7 @@
 package kaastest_test
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,21 +34,29 @@ func TestExampleOfTheGuideInAnotherModule(t *testing.T) {
 	} {
 		testutil.Must(t, os.WriteFile(filepath.Join(shop, name), []byte(text), 0o600))
 	}
-	runGo := func(workspace string, args ...string) string {
-		cmd := exec.CommandContext(t.Context(), "go", append([]string{"-C", shop}, args...)...)
-		cmd.Env = append(os.Environ(), "GOPROXY=off", "GOWORK="+workspace)
+	run := func(dir, program string, args ...string) string {
+		cmd := exec.CommandContext(t.Context(), program, args...)
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "GOPROXY=off", "GOWORK=off")
 		output, err := cmd.CombinedOutput()
 		if err != nil {
-			t.Fatalf("go %v: %v\n%s", args, err, output)
+			t.Fatalf("%s %v: %v\n%s", program, args, err, output)
 		}
 		return string(output)
 	}
-	// The guide's go.mod alone must provide every import. The example then runs in a workspace,
-	// because under -trimpath a replaced module shares no compiled package with its checkout.
-	runGo("off", "list", "-deps", "-test", ".")
-	workspace := filepath.Join(shop, "go.work")
-	runGo(workspace, "work", "init", ".", root)
-	output := runGo(workspace, "test", "-vet=off", "-v", ".")
+	// The guide's go.mod alone must provide every import, and none may be internal.
+	run(shop, "go", "list", "-deps", "-test", ".")
+
+	// The example is compiled as a package of the checkout, because under -trimpath a replaced module
+	// shares no compiled package with it. A workspace would need modules that no unit test downloads.
+	overlay, binary := filepath.Join(shop, "overlay.json"), filepath.Join(shop, "shop.test")
+	files, err := json.Marshal(map[string]map[string]string{
+		"Replace": {filepath.Join(root, "shop", "shop_test.go"): filepath.Join(shop, "shop_test.go")},
+	})
+	testutil.Must(t, err)
+	testutil.Must(t, os.WriteFile(overlay, files, 0o600))
+	run(root, "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, "./shop")
+	output := run(shop, binary, "-test.v")
 	if !strings.Contains(output, "--- PASS: Test_shop") {
 		t.Errorf("the example did not run:\n%s", output)
 	}
