@@ -13,7 +13,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/testkit/testutil"
 )
@@ -126,8 +128,18 @@ func (b *instance) writeRemoved(removeResource func()) {
 	testutil.Await(b.t, "the topic is in the trash", func() bool { return strings.Contains(b.trash("list"), "removed") })
 }
 
+// createTopic returns when every broker knows the topic. Up to ca74473b, one broker of a cluster
+// can answer the creation before another has seen it.
 func (b *instance) createTopic(name string, configs map[string]*string) {
 	value(b.admin.CreateTopic(b.ctx, 1, 1, configs, name))(b.t)
+	for _, node := range value(b.admin.ListBrokers(b.ctx))(b.t).NodeIDs() {
+		testutil.Eventually(b.t, func() error {
+			request := kmsg.NewPtrMetadataRequest()
+			request.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+			response := value(request.RequestWith(b.ctx, b.requests.Broker(int(node))))(b.t)
+			return kerr.ErrorForCode(response.Topics[0].ErrorCode)
+		})
+	}
 }
 
 func (b *instance) produce(client *kgo.Client, topic string, partition int32, key string, payload []byte) *kgo.Record {
