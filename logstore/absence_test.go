@@ -12,7 +12,7 @@ import (
 
 // A manifest that is applied again after a purge may ask for the old id.
 func TestPurgeDoesNotCountForANewTopicWithTheSameID(t *testing.T) {
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	notes := h.s.absences()
 	succeed(t, notes.Volume.MakeDir(notes.Dir))
 	isPurged := func(want bool) {
@@ -32,7 +32,7 @@ func TestPurgeDoesNotCountForANewTopicWithTheSameID(t *testing.T) {
 func TestLossIsNotServedUntilItIsNoted(t *testing.T) {
 	for name, l := range map[string]loss{"first segment": filesGone(0, 5, "*00.*"), "middle segment": middleSegmentGone, "last segment": lastSegmentGone, "directory": directoryGone} {
 		t.Run(name, func(t *testing.T) {
-			m := vfs.NewMem()
+			m := memoryVolume(t)
 			h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
 			dir, notes := l.fill(t, h), h.s.absences()
 			h.stop()

@@ -64,8 +64,7 @@ func (f readHookFile) ReadAt(p []byte, at int64) (int, error) {
 
 // newLargeRounds returns when the active half has space for both blocks of the next round.
 func newLargeRounds(t *testing.T) *largeRounds {
-	r := &largeRounds{t: t, mem: vfs.NewRecording()}
-	t.Cleanup(func() { testutil.Must(t, r.mem.Close()) })
+	r := &largeRounds{t: t, mem: recordingVolume(t)}
 	testutil.Must(t, r.mem.MkdirAll("/data"))
 	testutil.Must(t, r.mem.SyncDir("/"))
 	r.harness = journaled(t, func(op vfs.Op) error {

@@ -73,7 +73,7 @@ func (c *callCounter) expect(t *testing.T, want calls) {
 // A failover makes these calls for each partition, one after the other and over the network.
 func TestCallsPerPartition(t *testing.T) {
 	t.Run("creation", func(t *testing.T) {
-		counter := countCalls(vfs.NewMem())
+		counter := countCalls(memoryVolume(t))
 		incarnation(t, counter, "/v/a").create()
 		counter.expect(t, calls{"mkdir": 1, "create": 2, "rename": 1, "sync": 2})
 	})
@@ -91,7 +91,7 @@ func TestCallsPerPartition(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := vfs.NewMem()
+			m := memoryVolume(t)
 			counter := countCalls(m)
 			a, b := incarnation(t, m, "/v/a", roomyJournal), incarnation(t, counter, "/v/b")
 			config := DefaultConfig()

@@ -39,8 +39,8 @@ func TestClockJumps(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var j jumping
-			m := vfs.NewMem()
-			h := start(t, inMemory, j.options, func(o *Options) { o.FS = m })
+			m := memoryVolume(t)
+			h := start(t, inMemory(t), j.options, func(o *Options) { o.FS = m })
 			kept := func(c *Config) {
 				c.SegmentBytes, c.RetentionMs, c.RetentionBytes, c.FileDeleteDelayMs = 300, -1, -1, 1000
 				c.TimestampAfterMaxMs = -1
@@ -115,14 +115,14 @@ func TestClockJumpsDuringACompaction(t *testing.T) {
 			t.Parallel()
 			var j jumping
 			var armed atomic.Bool
-			m := vfs.NewMem()
+			m := memoryVolume(t)
 			fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
 				if strings.HasSuffix(op.Name, layout.CleanedSuffix) && armed.Swap(false) {
 					j.clockMs.Add(jumpMs)
 				}
 				return nil
 			}}
-			h := start(t, inMemory, j.options, func(o *Options) { o.FS = fsys })
+			h := start(t, inMemory(t), j.options, func(o *Options) { o.FS = fsys })
 			p := h.partition("t", compacted)
 			for i := range 12 {
 				put(t, p, keyed(0, j.clockMs.Load(), fmt.Sprintf("k%d=%d", i%3, i), "gone"))
@@ -183,7 +183,7 @@ func TestStalledDiskWhateverTheClock(t *testing.T) {
 	var j jumping
 	hold, began := make(chan struct{}), make(chan struct{}, 1)
 	var holding atomic.Bool
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if holding.Load() && op.Kind == vfs.OpDatasync {
 			select {
 			case began <- struct{}{}:
@@ -193,7 +193,7 @@ func TestStalledDiskWhateverTheClock(t *testing.T) {
 		}
 		return nil
 	}}
-	h := start(t, inMemory, j.options, func(o *Options) { o.FS = fsys })
+	h := start(t, inMemory(t), j.options, func(o *Options) { o.FS = fsys })
 	p := h.partition("t")
 	put(t, p, records("0"))
 	h.s.committer.Wait() // a commit is timed until just after its records are visible

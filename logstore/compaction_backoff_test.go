@@ -13,7 +13,7 @@ import (
 func TestBusyLogEndsTheCleanersBackoff(t *testing.T) {
 	t.Parallel()
 	options := CleanerOptions{BackoffMs: time.Hour.Milliseconds()}
-	h := start(t, inMemory, func(o *Options) { o.Cleaner = options })
+	h := start(t, inMemory(t), func(o *Options) { o.Cleaner = options })
 	p := h.partition("busy", compacted, func(c *Config) { c.MinCleanableDirtyRatio = 0.01 })
 	// A batch fills a segment.
 	roll := func() {

@@ -31,7 +31,7 @@ func movable() (option func(*Options), nowMs func() int64, advance func(ms int64
 func TestMaxCompactionLag(t *testing.T) {
 	t.Parallel()
 	clock, nowMs, advance := movable()
-	h := start(t, inMemory, clock)
+	h := start(t, inMemory(t), clock)
 	p := h.partition("c", compacted, func(c *Config) {
 		c.SegmentBytes, c.MinCleanableDirtyRatio, c.MaxCompactionLagMs = 1<<20, 1, 60_000
 	})
@@ -62,7 +62,7 @@ func TestMaxCompactionLag(t *testing.T) {
 func TestDedupeBufferBoundsARound(t *testing.T) {
 	t.Parallel()
 	const slots = 12
-	h := start(t, inMemory, func(o *Options) {
+	h := start(t, inMemory(t), func(o *Options) {
 		o.Cleaner = CleanerOptions{Disabled: true, DedupeBufferBytes: slots * cleaner.SlotBytes}
 	})
 	p := h.partition("c", compacted)
@@ -125,7 +125,7 @@ func TestThrottleHoldsItsRate(t *testing.T) {
 func TestCompactAndDelete(t *testing.T) {
 	t.Parallel()
 	clock, nowMs, advance := movable()
-	h := start(t, inMemory, clock)
+	h := start(t, inMemory(t), clock)
 	p := h.partition("c", compacted, func(c *Config) { c.CleanupDelete, c.RetentionMs = true, 100_000 })
 	write := func(prefix string) {
 		for n := range 12 {
@@ -166,7 +166,7 @@ func TestCompactAndDelete(t *testing.T) {
 func TestMarkersStayAsLongAsNeeded(t *testing.T) {
 	t.Parallel()
 	clock, nowMs, advance := movable()
-	h := start(t, inMemory, clock)
+	h := start(t, inMemory(t), clock)
 	p := h.partition("c", compacted, func(c *Config) { c.DeleteRetentionMs = 10_000 })
 	put(t, p, transactional(1, "aborted", "no"))
 	endTxn(t, p, 1, 0, false)

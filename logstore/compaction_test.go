@@ -54,7 +54,9 @@ func tryClean(t *testing.T, p *Partition) error {
 // byHand: no thread cleans, only cleanNow does.
 var byHand = CleanerOptions{Disabled: true}
 
-func inMemory(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, vfs.NewMem(), byHand }
+func inMemory(t testing.TB) func(*Options) {
+	return func(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, memoryVolume(t), byHand }
+}
 
 func compacted(c *Config) {
 	c.CleanupCompact, c.CleanupDelete = true, false
@@ -129,7 +131,7 @@ func everything(t *testing.T, p *Partition, iso Isolation) []kept {
 // gone lead to the next one; so after a restart.
 func TestCompactionOfEveryCodec(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("c", compacted)
 	now := h.s.nowMs()
 	for n := range 30 {
@@ -186,7 +188,7 @@ func TestCompactionOfEveryCodec(t *testing.T) {
 // TestUncleanable: a log that can't be read is left alone until the next start, and said to be.
 func TestUncleanable(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("c", compacted)
 	for n := range 30 {
 		put(t, p, keyed(0, h.s.nowMs(), fmt.Sprintf("k%d=%d %s", n%3, n, strings.Repeat("x", 300))))
@@ -218,7 +220,7 @@ func TestTombstonesWaitForTheirHorizon(t *testing.T) {
 	t.Parallel()
 	var offsetMs atomic.Int64
 	base := time.Now()
-	h := start(t, inMemory, func(o *Options) {
+	h := start(t, inMemory(t), func(o *Options) {
 		o.Clock = func() time.Time { return base.Add(time.Duration(offsetMs.Load()) * time.Millisecond) }
 	})
 	p := h.partition("c", compacted, func(c *Config) { c.DeleteRetentionMs = 5000 })
@@ -256,7 +258,7 @@ func TestTombstonesWaitForTheirHorizon(t *testing.T) {
 // TestMinCompactionLag: what is younger is not touched.
 func TestMinCompactionLag(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("c", compacted, func(c *Config) { c.MinCompactionLagMs = 60_000 })
 	now := h.s.nowMs()
 	for n := range 20 {
@@ -303,7 +305,7 @@ type cleanModel struct {
 
 func runCompactionModel(t *testing.T, rng *rand.Rand, round int) {
 	t.Helper()
-	m := &cleanModel{t: t, rng: rng, fs: vfs.NewRecording(), last: map[string]kept{}}
+	m := &cleanModel{t: t, rng: rng, fs: recordingVolume(t), last: map[string]kept{}}
 	if err := m.fs.MkdirAll("/data"); err != nil {
 		t.Fatal(err)
 	}
@@ -522,7 +524,7 @@ func TestCrashInCompaction(t *testing.T) {
 	t.Parallel()
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
-	m := vfs.NewRecording()
+	m := recordingVolume(t)
 	var armed atomic.Bool
 	var mu sync.Mutex // guards rng, and lets one crash point be looked at at a time
 	states, end := 0, int64(0)
@@ -646,7 +648,7 @@ func checkCompactedClone(t *testing.T, when string, clone *vfs.Mem, end int64, w
 // None fails, none skips a record that is the newest of its key, and what a reader holds stays as it was.
 func TestReadersInsideSwaps(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("c", compacted)
 	now := h.s.nowMs()
 	put(t, p, keyed(0, now, "k0=0"))
@@ -708,7 +710,7 @@ func TestReadersInsideSwaps(t *testing.T) {
 // TestCleanerThreads: threads of their own clean what is dirty enough, and nothing else, throttled, until the store stops.
 func TestCleanerThreads(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, func(o *Options) {
+	h := start(t, inMemory(t), func(o *Options) {
 		o.Cleaner = CleanerOptions{Threads: 2, BackoffMs: 1, IOMaxBytesPerSecond: 10 << 20, DedupeBufferBytes: 1 << 16, IOBufferBytes: 8 << 10}
 	})
 	dirty, clean := h.partition("dirty", compacted), h.partition("clean", compacted, func(c *Config) { c.MinCleanableDirtyRatio = 1 })

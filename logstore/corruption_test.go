@@ -45,7 +45,7 @@ func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 		name string
 		bit  int
 	}{{"length", 8 * 9}, {"magic", 8 * 16}, {"base offset, forwards", 8*7 + 4}, {"base offset, far away", 8 * 2}} {
-		m := vfs.NewMem()
+		m := memoryVolume(t)
 		h := start(t, func(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, m, byHand })
 		p := h.partition("t")
 		put(t, h.partition("other"), records("y"))
@@ -90,7 +90,7 @@ func TestBitFlipsInSealedSegments(t *testing.T) {
 	t.Parallel()
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 2))
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	h := start(t, func(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, m, byHand })
 	small := func(c *Config) { c.SegmentBytes, c.IndexIntervalBytes = 700, 200 }
 	p := h.partition("t", small)
@@ -183,7 +183,7 @@ func TestCleanerMeetsBitFlips(t *testing.T) {
 	t.Parallel()
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 3))
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	h := start(t, func(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, m, byHand })
 	p := h.partition("t", compacted)
 	for i := range 20 {
@@ -256,7 +256,7 @@ func logBytes(t *testing.T, m *vfs.Mem, dir string) (all []byte) {
 func TestLyingCountsAreHarmless(t *testing.T) {
 	t.Parallel()
 	for codec := batch.Gzip; codec <= batch.Zstd; codec++ {
-		m := vfs.NewMem()
+		m := memoryVolume(t)
 		h := start(t, func(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, m, byHand })
 		plain := func(c *Config) { c.SegmentBytes, c.IndexIntervalBytes = 600, 100 }
 		p := h.partition("t", plain)

@@ -40,7 +40,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 	t.Parallel()
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
-	m := vfs.NewRecording()
+	m := recordingVolume(t)
 	var model crashModel
 	var mu sync.Mutex // serialises crash points and guards rng
 	var states atomic.Int64
@@ -207,7 +207,7 @@ func TestFailedWriteLeavesNothing(t *testing.T) {
 	t.Parallel()
 	var failing atomic.Bool
 	var kinds sync.Map
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if failing.Load() && op.Kind == vfs.OpWrite && (strings.HasSuffix(op.Name, layout.LogSuffix) || strings.Contains(op.Name, layout.SpareName)) { // made ahead
 			kinds.Store(op.Kind, true)
 			return &vfs.ShortWrite{Len: 30, Err: unix.ENOSPC}
@@ -243,7 +243,7 @@ func TestFailedWriteLeavesNothing(t *testing.T) {
 func TestFailedSyncClosesThePartition(t *testing.T) {
 	t.Parallel()
 	var failing atomic.Bool
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if failing.Load() && op.Kind == vfs.OpDatasync && strings.Contains(op.Name, "/bad-0/") {
 			return unix.EIO
 		}
@@ -293,7 +293,7 @@ func TestNothingIsVisibleBeforeItIsDurable(t *testing.T) {
 	t.Parallel()
 	gate, reached := make(chan struct{}), make(chan struct{}, 10)
 	var armed atomic.Bool
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if op.Kind == vfs.OpDatasync && armed.Load() && strings.HasSuffix(op.Name, layout.LogSuffix) {
 			reached <- struct{}{}
 			<-gate

@@ -19,7 +19,7 @@ func TestCrashAroundDeletion(t *testing.T) {
 	t.Parallel()
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
-	m := vfs.NewRecording()
+	m := recordingVolume(t)
 	var armed atomic.Bool
 	var acked, newest atomic.Int64 // records of the new topic; largest producer id
 	newest.Store(-1)

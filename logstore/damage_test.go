@@ -36,7 +36,7 @@ func claiming(count int32, b []byte) []byte {
 func TestRecordCountsThatDoNotFit(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("t")
 	two := func(codec batch.Compression, value string) []byte {
 		b := batch.Builder{Compression: codec}
@@ -104,7 +104,7 @@ func putUnvalidated(t testing.TB, p *Partition, b []byte) AppendResult {
 // by time find those of the others.
 func TestGarbageDoesNotFailLookups(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("t")
 	garbage := func(codec batch.Compression, ms int64) []byte {
 		b := stamped(ms, strings.Repeat("x", 50))
@@ -144,7 +144,7 @@ func TestGarbageDoesNotFailLookups(t *testing.T) {
 // TestHeaderThatLiesAboutTime: the largest timestamp is that of a record, whatever a header says.
 func TestHeaderThatLiesAboutTime(t *testing.T) {
 	t.Parallel()
-	p := start(t, inMemory).partition("t")
+	p := start(t, inMemory(t)).partition("t")
 	want := put(t, p, stamped(5000, "a")).BaseOffset
 	lie := stamped(1000, "b")
 	binary.BigEndian.PutUint64(lie[35:], 9000)
@@ -226,7 +226,7 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 // they are, before anything lets a recovery begin behind them.
 func TestTxnIndexLostOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	var full atomic.Bool
 	fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
 		if full.Load() && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpCreate) {
@@ -425,7 +425,7 @@ func TestStopIsParallel(t *testing.T) {
 	var stopping atomic.Bool
 	var inside, most atomic.Int32
 	all := make(chan struct{})
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if !stopping.Load() || op.Kind != vfs.OpCreate || !strings.HasSuffix(op.Name, layout.SnapshotSuffix+layout.TemporarySuffix) {
 			return nil
 		}
@@ -475,7 +475,7 @@ func futureDirs(t *testing.T, fsys vfs.FS, dirs ...string) (n int) {
 // TestMoveGoesOnAfterARestart: a move that a stop or a kill interrupts is begun again by the next start, at the rate of now.
 func TestMoveGoesOnAfterARestart(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	dirs := []string{"/a", "/b"}
 	h := start(t, func(o *Options) { o.Dirs, o.FS, o.MoveMaxBytesPerSecond = dirs, m, 1 })
 	p := h.partition("t", func(c *Config) { c.SegmentBytes = 300 })
@@ -522,7 +522,7 @@ func TestMoveGoesOnAfterARestart(t *testing.T) {
 // and go.
 func TestCleanerConfigChangesWhileItRuns(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, func(o *Options) { o.Cleaner = CleanerOptions{BackoffMs: 1, IOMaxBytesPerSecond: 0.001} })
+	h := start(t, inMemory(t), func(o *Options) { o.Cleaner = CleanerOptions{BackoffMs: 1, IOMaxBytesPerSecond: 0.001} })
 	p, clock := h.partition("c", compacted), h.partition("clock")
 	for n := range 60 {
 		put(t, p, keyed(batch.Zstd, h.s.nowMs(), fmt.Sprintf("k%d=%d %s", n%3, n, strings.Repeat("x", 300))))
@@ -577,7 +577,7 @@ func TestSilentProducersAreForgotten(t *testing.T) {
 	t.Parallel()
 	var j jumping
 	advance := j.upMs.Add
-	h := start(t, inMemory, j.options, func(o *Options) { o.ProducerIDExpirationMs = 10_000 })
+	h := start(t, inMemory(t), j.options, func(o *Options) { o.ProducerIDExpirationMs = 10_000 })
 	p := h.partition("t", func(c *Config) { c.RetentionMs = -1 })
 	put(t, p, produced(1, 0, 0, false, "silent"))
 	put(t, p, produced(2, 0, 0, true, "open"))
@@ -607,7 +607,7 @@ func TestRecoveryIsParallel(t *testing.T) {
 	var opening atomic.Bool
 	var inside atomic.Int32
 	all := make(chan struct{})
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if opening.Load() && op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, layout.LogSuffix) {
 			if inside.Add(1) == threads {
 				close(all)

@@ -11,7 +11,7 @@ import (
 func TestDeletedRecordsStayOutOfAPartitionWithTheSameID(t *testing.T) {
 	t.Parallel()
 	for _, newRecords := range []int64{0, 1} {
-		disk := vfs.NewRecording()
+		disk := recordingVolume(t)
 		testutil.Must(t, errors.Join(disk.MkdirAll("/data"), disk.SyncDir("/")))
 		on := func(fsys vfs.FS) func(*Options) {
 			return func(o *Options) { o.Dirs, o.FS, o.JournalBytes = []string{"/data"}, fsys, smallJournal }
@@ -32,7 +32,7 @@ func TestDeletedRecordsStayOutOfAPartitionWithTheSameID(t *testing.T) {
 
 		crashed, err := disk.Clone(nil)
 		testutil.Must(t, err)
-		if end := start(t, on(crashed)).partition("t", func(*Config) {}).LogEndOffset(); end != newRecords {
+		if end := start(t, on(closeAtEnd(t, crashed))).partition("t", func(*Config) {}).LogEndOffset(); end != newRecords {
 			t.Errorf("the log ends at %d, want %d", end, newRecords)
 		}
 	}

@@ -23,7 +23,7 @@ import (
 // was acknowledged.
 func TestDeletedBeforeItWasSynced(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewRecording()
+	m := recordingVolume(t)
 	makeDataDir(t, m)
 	var once sync.Once
 	atRename, goOn := make(chan struct{}), make(chan struct{})

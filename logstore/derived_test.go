@@ -154,7 +154,7 @@ func retries(p *Partition) (string, error) {
 func newDerived(t *testing.T) *derived {
 	t.Helper()
 	d := &derived{t: t}
-	m := vfs.NewRecording()
+	m := recordingVolume(t)
 	t.Cleanup(func() { d.drop(m) }) // after the store's
 	makeDataDir(t, m)
 	d.h = start(t, d.options, func(o *Options) { o.FS = m })

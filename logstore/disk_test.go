@@ -30,7 +30,7 @@ func (l *backListener) Recovered(p *Partition) { l.back <- p }
 func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 	t.Parallel()
 	for _, relaxed := range []bool{false, true} {
-		m := vfs.NewRecording()
+		m := recordingVolume(t)
 		makeDataDir(t, m)
 		var failing atomic.Bool
 		tried := make(chan struct{}, 1000)
@@ -120,7 +120,7 @@ func makeDataDir(t *testing.T, m *vfs.Mem) {
 // returns appends work without a restart.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	var full atomic.Bool
 	fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
 		if !full.Load() {
@@ -217,7 +217,7 @@ func TestStalledDiskStopsAllThatWaitForIt(t *testing.T) {
 	t.Parallel()
 	gate := make(chan struct{})
 	var armed atomic.Bool
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if armed.Load() && op.Kind == vfs.OpDatasync && strings.HasSuffix(op.Name, layout.LogSuffix) {
 			<-gate
 		}

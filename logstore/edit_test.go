@@ -16,7 +16,7 @@ import (
 // The size of a log and the memory of its segments follow the list through each kind of edit.
 func TestEditsKeepTheSizeRight(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("c", compacted, rollEachBatch)
 	check := func(step string, segments int) {
 		t.Helper()
@@ -47,7 +47,7 @@ func TestEditsKeepTheSizeRight(t *testing.T) {
 // A log may fail while it is being edited. Its recovery must then find the list that it had.
 func TestEditOfAFailedLogChangesNothing(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, func(o *Options) { o.ReopenIntervalMs = millis.Never })
+	h := start(t, inMemory(t), func(o *Options) { o.ReopenIntervalMs = millis.Never })
 	p := h.partition("t")
 	put(t, p, records("a"))
 	succeed(t, roll(p, h.s.nowMs()))

@@ -35,7 +35,7 @@ func newTieredLog(t *testing.T, count int, change ...func(*Options)) *tieredLog 
 	t.Helper()
 	clock, nowMs, advance := movable()
 	l := &tieredLog{b: new(fakeBucket), firstMs: nowMs(), advance: advance}
-	l.harness = start(t, append([]func(*Options){inMemory, clock, l.b.option}, change...)...)
+	l.harness = start(t, append([]func(*Options){inMemory(t), clock, l.b.option}, change...)...)
 	l.configure()
 	l.produce(count)
 	return l

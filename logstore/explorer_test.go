@@ -51,7 +51,7 @@ type explorer struct {
 
 func newExplorer(t *testing.T, seed uint64) *explorer {
 	t.Helper()
-	x := &explorer{t: t, m: vfs.NewRecording(), rng: rand.New(rand.NewPCG(seed, 7)), limit: *exploreLimit, sampled: testutil.Sample(t, 7)}
+	x := &explorer{t: t, m: recordingVolume(t), rng: rand.New(rand.NewPCG(seed, 7)), limit: *exploreLimit, sampled: testutil.Sample(t, 7)}
 	x.fs = &vfs.Faulty{FS: x.m, Before: x.before}
 	makeDataDir(t, x.m)
 	return x

@@ -22,7 +22,7 @@ func TestDirectoryThatFailsWhileServing(t *testing.T) {
 		t.Run(fmt.Sprint("journal ", journal), func(t *testing.T) {
 			t.Parallel()
 			var failing atomic.Bool
-			m := vfs.NewMem()
+			m := memoryVolume(t)
 			fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
 				if failing.Load() && strings.HasPrefix(op.Name, "/b/") {
 					return unix.EIO
@@ -83,7 +83,7 @@ func TestIdleDirectoryThatFails(t *testing.T) {
 	t.Parallel()
 	var failing atomic.Bool
 	var hold atomic.Pointer[chan struct{}]
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
 		if !strings.HasPrefix(op.Name, "/b/") {
 			return nil

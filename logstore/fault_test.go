@@ -62,7 +62,7 @@ func (r *faultyRun) before(op vfs.Op) error {
 func faultConfig(c *Config) { c.SegmentBytes, c.IndexIntervalBytes, c.FileDeleteDelayMs = 700, 100, 0 }
 
 func startFaulty(t *testing.T, journal bool, from, count int64, err error) *faultyRun {
-	r := &faultyRun{t: t, m: vfs.NewRecording(), err: err, count: count}
+	r := &faultyRun{t: t, m: recordingVolume(t), err: err, count: count}
 	makeDataDir(t, r.m)
 	r.h = start(t, func(o *Options) {
 		o.Dirs, o.FS, o.ReopenIntervalMs, o.Cleaner, o.JournalBytes = []string{"/data"}, &vfs.Faulty{FS: r.m, Before: r.before}, 1, byHand, -1

@@ -55,7 +55,7 @@ func TestNobodyWaitsForRetentionOrCompaction(t *testing.T) {
 				return nil
 			}
 			h := start(t, func(o *Options) {
-				o.Dirs, o.FS, o.Cleaner = []string{"/data"}, &vfs.Faulty{FS: vfs.NewMem(), Before: before}, byHand
+				o.Dirs, o.FS, o.Cleaner = []string{"/data"}, &vfs.Faulty{FS: memoryVolume(t), Before: before}, byHand
 			})
 			config := func(c *Config) {
 				c.SegmentBytes, c.FileDeleteDelayMs, c.RetentionMs = 400, 0, -1

@@ -21,10 +21,10 @@ import (
 )
 
 // syncCounter counts fdatasync calls on .log files.
-func syncCounter() (*vfs.Faulty, *atomic.Int64, chan struct{}) {
+func syncCounter(t testing.TB) (*vfs.Faulty, *atomic.Int64, chan struct{}) {
 	var n atomic.Int64
 	seen := make(chan struct{}, 100)
-	return &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	return &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if op.Kind == vfs.OpDatasync && strings.HasSuffix(op.Name, layout.LogSuffix) {
 			n.Add(1)
 			select {
@@ -39,7 +39,7 @@ func syncCounter() (*vfs.Faulty, *atomic.Int64, chan struct{}) {
 // TestRelaxedFlush: with flush.messages above 1 the high watermark moves with the append, and syncs come by count or time.
 func TestRelaxedFlush(t *testing.T) {
 	t.Parallel()
-	fsys, syncs, seen := syncCounter()
+	fsys, syncs, seen := syncCounter(t)
 	listener := &recordingListener{}
 	h := start(t, func(o *Options) { o.Dirs, o.FS, o.Listener = []string{"/data"}, fsys, listener })
 	p := h.partition("a", func(c *Config) { c.FlushMessages = 10 })
@@ -83,7 +83,7 @@ func TestOneCommitServesMany(t *testing.T) {
 	t.Parallel()
 	var n atomic.Int64
 	first, gate := make(chan struct{}), make(chan struct{})
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if op.Kind == vfs.OpDatasync && strings.HasSuffix(op.Name, layout.LogSuffix) && n.Add(1) == 1 {
 			close(first)
 			<-gate
@@ -178,7 +178,7 @@ func TestForeignMeta(t *testing.T) {
 func TestFailedRecoveryTakesOnePartitionDown(t *testing.T) {
 	t.Parallel()
 	var failing atomic.Bool
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if failing.Load() && op.Kind == vfs.OpOpen && strings.Contains(op.Name, "/bad-0/") && strings.HasSuffix(op.Name, layout.LogSuffix) {
 			return unix.EIO
 		}
@@ -211,7 +211,7 @@ func stallDisk(t *testing.T, suffix string, journalBytes int64) {
 	now.Store(time.Now().UnixMilli())
 	var armed atomic.Bool
 	reached, gate := make(chan struct{}, 1), make(chan struct{})
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if op.Kind == vfs.OpDatasync && strings.HasSuffix(op.Name, suffix) && armed.CompareAndSwap(true, false) {
 			reached <- struct{}{}
 			<-gate
@@ -255,7 +255,7 @@ func TestStopWithAStalledDisk(t *testing.T) {
 	t.Parallel()
 	var armed atomic.Bool
 	reached, gate := make(chan struct{}, 1), make(chan struct{})
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
 		if op.Kind == vfs.OpDatasync && strings.HasSuffix(op.Name, layout.LogSuffix) && armed.CompareAndSwap(true, false) {
 			reached <- struct{}{}

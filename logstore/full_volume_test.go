@@ -32,7 +32,7 @@ var filledValues = []string{"0", "1", "2", "3"}
 // newFilledLog puts the first two records into a segment of their own if rolled is set.
 func newFilledLog(t *testing.T, rolled bool, fault func(vfs.Op) error, change ...func(*Options)) *filledLog {
 	t.Helper()
-	l := &filledLog{m: vfs.NewRecording(), fault: fault}
+	l := &filledLog{m: recordingVolume(t), fault: fault}
 	makeDataDir(t, l.m)
 	fsys := &vfs.Faulty{FS: l.m, Before: l.before}
 	l.h = start(t, append([]func(*Options){func(o *Options) {

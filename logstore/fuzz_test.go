@@ -38,8 +38,7 @@ func FuzzRecovery(f *testing.F) {
 	f.Add(flipped, index.EncodeOffsets([]index.OffsetEntry{{RelativeOffset: 2, Position: 1}}), make([]byte, 24), make([]byte, 34), []byte{}, uint8(2), uint8(1))
 	f.Add([]byte{}, []byte{}, []byte{}, []byte{}, []byte{}, uint8(200), uint8(1))
 	check := func(t *testing.T, repaired bool, log, index, timeIndex, txnIndex, snapshot []byte, point, snapshotAt uint8) {
-		fsys := vfs.NewMem()
-		defer fsys.Close()
+		fsys := memoryVolume(t)
 		if err := fsys.MkdirAll("/data/t-0"); err != nil {
 			t.Fatal(err)
 		}

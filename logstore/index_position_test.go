@@ -14,7 +14,7 @@ func TestIndexEntryInsideTheLastBatchIsNotBelieved(t *testing.T) {
 	t.Parallel()
 	size := len(records("a"))
 	for position := 2*size + 1; position < 3*size; position++ {
-		h := start(t, inMemory)
+		h := start(t, inMemory(t))
 		threeBatches := func(c *Config) { c.SegmentBytes = int32(3 * size) }
 		p := h.partition("t", threeBatches)
 		for _, value := range []string{"a", "b", "c", "d"} {

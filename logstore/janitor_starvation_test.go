@@ -25,7 +25,7 @@ func TestRetentionRunsBesideEndlessRolls(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if op.Kind != vfs.OpCreate || !strings.Contains(op.Name, "/busy-0/") || !strings.Contains(op.Name, layout.SumsSuffix) || rolls.Load() < 0 {
 			return nil
 		}

@@ -26,8 +26,7 @@ import (
 // journaled is a store whose commits go through a journal that is made already, and what its disk is asked for.
 func journaled(t testing.TB, before func(vfs.Op) error, change ...func(*Options)) *harness {
 	t.Helper()
-	mem := vfs.NewMem()
-	t.Cleanup(func() { testutil.Must(t, mem.Close()) })
+	mem := memoryVolume(t)
 	fsys := &vfs.Faulty{FS: mem, Before: before}
 	if err := fsys.MkdirAll("/data"); err != nil {
 		t.Fatal(err)
@@ -327,7 +326,7 @@ func TestJournalIsRemoved(t *testing.T) {
 	for half, name := range journal.Names {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := vfs.NewRecording()
+			m := recordingVolume(t)
 			makeDataDir(t, m)
 			h := start(t, func(o *Options) {
 				o.Dirs, o.FS, o.Cleaner, o.JournalBytes = []string{"/data"}, m, byHand, smallJournal

@@ -22,7 +22,7 @@ import (
 func TestJournalOfABrokenPartition(t *testing.T) {
 	t.Parallel()
 	for _, restart := range []bool{true, false} {
-		m := vfs.NewRecording()
+		m := recordingVolume(t)
 		makeDataDir(t, m)
 		var failing atomic.Bool
 		hook := func(op vfs.Op) error {
@@ -100,7 +100,7 @@ func TestJournalOfABrokenPartition(t *testing.T) {
 // however much others write meanwhile.
 func TestHalfIsNotReusedWhileItIsNeeded(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewRecording()
+	m := recordingVolume(t)
 	makeDataDir(t, m)
 	var failing atomic.Bool
 	hook := func(op vfs.Op) error {

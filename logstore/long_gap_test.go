@@ -11,7 +11,7 @@ import (
 
 // startWithGap has one record, and then no segment for the given number of offsets.
 func startWithGap(t *testing.T, offsets int64) *harness {
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("t")
 	put(t, p, records("before"))
 	dir := p.log.Path()

@@ -198,7 +198,7 @@ func TestLostRecordsAreReported(t *testing.T) {
 		for _, after := range tc.after {
 			t.Run(name+", "+after, func(t *testing.T) {
 				t.Parallel()
-				m := vfs.NewMem()
+				m := memoryVolume(t)
 				h := start(t, func(o *Options) {
 					if o.Dirs, o.FS = []string{"/data"}, m; after == journal {
 						o.JournalBytes = 1 << 20
@@ -289,7 +289,7 @@ func TestTransactionsAcrossAGap(t *testing.T) {
 		"the log file is missing":      {filesGone(0, 0, "*05.log"), "committed open plain plain next"},
 		"the segment is missing":       {filesGone(0, 0, "*05.*"), "open plain plain next"},
 	} {
-		m := vfs.NewMem()
+		m := memoryVolume(t)
 		h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
 		p := h.partition("t")
 		seal := func() { succeed(t, roll(p, h.s.nowMs())) }
@@ -348,7 +348,7 @@ func committedValues(t *testing.T, p *Partition) string {
 func TestGapsOfCompaction(t *testing.T) {
 	t.Parallel()
 	for _, byKafka := range []bool{false, true} {
-		m := vfs.NewMem()
+		m := memoryVolume(t)
 		h := start(t, func(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, m, byHand })
 		p := h.partition("t", compacted, fiveToASegment)
 		for i := range 40 {
@@ -378,7 +378,7 @@ func TestGapsOfCompaction(t *testing.T) {
 // TestSetAsideFilesStay: neither retention nor a move to another log directory takes them.
 func TestSetAsideFilesStay(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/a", "/b"}, m })
 	dir := damageInTheMiddle.fill(t, h)
 	h.kill()
@@ -397,7 +397,7 @@ func TestSetAsideFilesStay(t *testing.T) {
 // the recovery point into something that the next start cuts.
 func TestOfflinePartitionKeepsItsRecoveryPoint(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
 	dir := loss{}.fill(t, h)
 	h.s.checkpoint()
@@ -415,7 +415,7 @@ func TestOfflinePartitionKeepsItsRecoveryPoint(t *testing.T) {
 // partition's own file of its topic id is gone.
 func TestJournalOutlivesPartitionMetadata(t *testing.T) {
 	t.Parallel()
-	h := start(t, func(o *Options) { o.Dirs, o.FS, o.JournalBytes = []string{"/data"}, vfs.NewMem(), 1<<20 })
+	h := start(t, func(o *Options) { o.Dirs, o.FS, o.JournalBytes = []string{"/data"}, memoryVolume(t), 1<<20 })
 	h.makeJournals()
 	put(t, h.partition("t"), records("a"))
 	h.kill()

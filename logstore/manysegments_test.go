@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -20,13 +19,7 @@ var figuresSegments = flag.Int("figures.segments", 10_000, "segments of TestFigu
 func TestManySegments(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	m := vfs.NewMem()
-	t.Cleanup(func() { // after the store's
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	manySegments(t, start(t, inMemory, func(o *Options) { o.FS = m }), 200, func(string, ...any) {})
+	manySegments(t, start(t, inMemory(t)), 200, func(string, ...any) {})
 }
 
 // TestFigureManySegments is the same with as many as nobody should have.

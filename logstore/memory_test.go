@@ -30,7 +30,7 @@ func isDuplicate(t *testing.T, p *Partition, id int64, sequence int32) bool {
 func TestLongestIdleProducersAreForgotten(t *testing.T) {
 	t.Parallel()
 	var j jumping
-	h := start(t, inMemory, seventyProducers, j.options)
+	h := start(t, inMemory(t), seventyProducers, j.options)
 	quiet, busy := h.partition("quiet"), h.partition("busy")
 	put(t, quiet, produced(1, 0, 0, true, "open"))
 	put(t, quiet, produced(2, 0, 0, false, "idle"))
@@ -60,7 +60,7 @@ func TestLongestIdleProducersAreForgotten(t *testing.T) {
 
 func TestOpenTransactionsFillTheShare(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, seventyProducers)
+	h := start(t, inMemory(t), seventyProducers)
 	p := h.partition("t")
 	for id := range int64(60) {
 		put(t, p, produced(id, 0, 0, true, "v"))
@@ -119,7 +119,7 @@ func TestStartWithMoreProducersThanFit(t *testing.T) {
 
 func TestProducersAreCountedOnce(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, seventyProducers, func(o *Options) {
+	h := start(t, inMemory(t), seventyProducers, func(o *Options) {
 		o.Dirs, o.ReopenIntervalMs = []string{"/a", "/b"}, 1
 	})
 	counted := func(when string, want int64) {
@@ -154,7 +154,7 @@ func TestProducerExpiryIgnoresClockSteps(t *testing.T) {
 	t.Parallel()
 	for _, stepMs := range []int64{-tenYearsMs, tenYearsMs} {
 		var j jumping
-		h := start(t, inMemory, j.options)
+		h := start(t, inMemory(t), j.options)
 		known := func() int {
 			h.s.ExpireProducers()
 			return len(h.partition("t").Producers())
@@ -176,7 +176,7 @@ func TestProducerExpiryIgnoresClockSteps(t *testing.T) {
 func TestCleanerFollowsItsShare(t *testing.T) {
 	t.Parallel()
 	share := budget.NewShare("", 4096)
-	h := start(t, inMemory, func(o *Options) { o.Memory = &budget.Budget{Cleaner: share} })
+	h := start(t, inMemory(t), func(o *Options) { o.Memory = &budget.Budget{Cleaner: share} })
 	p := h.partition("t", compacted, func(c *Config) { c.SegmentBytes = 10_000 })
 	for n := range 8 {
 		var pairs []string
@@ -200,7 +200,7 @@ func TestCleanerFollowsItsShare(t *testing.T) {
 
 func TestIndexesFollowTheMemoryLimit(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, func(o *Options) {
+	h := start(t, inMemory(t), func(o *Options) {
 		o.Memory = &budget.Budget{LimitBytes: 16 * locallog.MemoryPerIndexEntryBytes}
 	})
 	p := h.partition("t")
@@ -222,7 +222,7 @@ func TestIndexesFollowTheMemoryLimit(t *testing.T) {
 
 func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, func(o *Options) {
+	h := start(t, inMemory(t), func(o *Options) {
 		o.Memory = &budget.Budget{LimitBytes: 4 * locallog.MemoryPerAbortedBytes}
 	})
 	p := h.partition("t")
@@ -275,13 +275,13 @@ func TestRecoveriesFollowTheMemoryLimit(t *testing.T) {
 	var opening atomic.Bool
 	var most atomic.Int64
 	memory := budget.New(64 << 20)
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(vfs.Op) error {
 		if used := memory.Producers.UsedBytes(); opening.Load() && used > most.Load() {
 			most.Store(used)
 		}
 		return nil
 	}}
-	h := start(t, inMemory, func(o *Options) { o.FS, o.NumRecoveryThreadsPerDataDir = fsys, 8 })
+	h := start(t, inMemory(t), func(o *Options) { o.FS, o.NumRecoveryThreadsPerDataDir = fsys, 8 })
 	for n := range 4 {
 		p := h.partition(fmt.Sprint("t", n))
 		for id := range int64(10_000) {

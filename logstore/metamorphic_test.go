@@ -97,7 +97,7 @@ func TestMetamorphic(t *testing.T) {
 }
 
 func runMetamorph(t *testing.T, rng *rand.Rand, round int) int {
-	x := &metamorph{t: t, rng: rng, fs: vfs.NewRecording()}
+	x := &metamorph{t: t, rng: rng, fs: recordingVolume(t)}
 	for i := range x.m.producers {
 		x.m.producers[i].txn = -1
 	}

@@ -67,7 +67,7 @@ func TestCopySurvivesACrashAtEveryOperation(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 1))
-	disk, config := vfs.NewRecording(), DefaultConfig()
+	disk, config := recordingVolume(t), DefaultConfig()
 	following(&config)
 	goOn := func(choose func(int) int) error {
 		clone, err := disk.Clone(choose)

@@ -30,7 +30,7 @@ func TestOnlyItsOwnTopicMissesAPartition(t *testing.T) {
 		"deleted":                       {id: other, deleted: true},
 		"deleted, back with its old id": {id: topicID, deleted: true},
 	} {
-		m := vfs.NewMem()
+		m := memoryVolume(t)
 		h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
 		put(t, h.partition("t"), records("a", "b"))
 		h.s.checkpoint()
@@ -62,7 +62,7 @@ func TestOnlyItsOwnTopicMissesAPartition(t *testing.T) {
 func TestLostStartNamesTheRemedy(t *testing.T) {
 	t.Parallel()
 	for dir, gone := range map[string]string{"/data": "t-0", "/data/t-0": "00000000000000000000.*"} {
-		m := vfs.NewMem()
+		m := memoryVolume(t)
 		h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
 		p := h.partition("t", func(c *Config) { c.SegmentBytes = 100 })
 		put(t, p, records("a"))
@@ -79,7 +79,7 @@ func TestLostStartNamesTheRemedy(t *testing.T) {
 
 func TestOriginalsOfARepairNeedNoRemark(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
 	succeed(t, m.Mkdir("/data/"+layout.RepairName))
 	h.restart()
@@ -96,7 +96,7 @@ func TestJournaledRecordsWithoutAPlaceAreKept(t *testing.T) {
 		"/data/t-0":                          layout.AsideDir("t", 0, topicID, layout.KeptDirSuffix),
 		"/data/t-0/00000000000000000000.log": "t-0",
 	} {
-		m := vfs.NewMem()
+		m := memoryVolume(t)
 		h := start(t, func(o *Options) { o.Dirs, o.FS, o.JournalBytes = []string{"/data"}, m, 1<<20 })
 		h.makeJournals()
 		put(t, h.partition("t"), records("acknowledged"))

@@ -44,7 +44,7 @@ func settled(p *Partition) { p.store.mover.Await(&p.log) }
 // or read twice, and the old directory is gone.
 func TestMoveBetweenDirectories(t *testing.T) {
 	t.Parallel()
-	files := vfs.NewMem()
+	files := memoryVolume(t)
 	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/a", "/b"}, files })
 	small := func(c *Config) { c.SegmentBytes, c.IndexIntervalBytes = 2000, 200 }
 	p := h.partition("t", small)
@@ -144,7 +144,7 @@ func TestMoveBetweenDirectories(t *testing.T) {
 // TestDeleteWhileMoving: the deletion ends the move, and nothing is left in either directory.
 func TestDeleteWhileMoving(t *testing.T) {
 	t.Parallel()
-	files := vfs.NewMem()
+	files := memoryVolume(t)
 	h := start(t, func(o *Options) { o.Dirs, o.FS, o.MoveMaxBytesPerSecond = []string{"/a", "/b"}, files, 100 })
 	p := h.partition("t")
 	for i := range 20 {
@@ -179,7 +179,7 @@ func TestDeleteWhileMoving(t *testing.T) {
 // the journal.
 func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	var failing, moving, logSynced, holding atomic.Bool
 	writtenBack := make(chan struct{})
 	fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
@@ -295,7 +295,7 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 func TestRecoveryEndsAMove(t *testing.T) {
 	t.Parallel()
 	h := start(t, func(o *Options) {
-		o.Dirs, o.FS, o.MoveMaxBytesPerSecond, o.ReopenIntervalMs = []string{"/a", "/b"}, vfs.NewMem(), 1, 2
+		o.Dirs, o.FS, o.MoveMaxBytesPerSecond, o.ReopenIntervalMs = []string{"/a", "/b"}, memoryVolume(t), 1, 2
 	})
 	p := h.partition("t")
 	put(t, p, records("x"))
@@ -503,7 +503,7 @@ func (h *harness) restartOffline() {
 // A move may come between DeleteRecords' write of the log start and its change in memory.
 func TestMoveKeepsAStartThatIsOnlyWritten(t *testing.T) {
 	t.Parallel()
-	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/a", "/b"}, vfs.NewMem() })
+	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/a", "/b"}, memoryVolume(t) })
 	p := h.partition("t")
 	put(t, p, records("deleted"))
 	put(t, p, records("kept"))

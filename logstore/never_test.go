@@ -12,7 +12,7 @@ import (
 
 func TestJitterStaysBelowSegmentMs(t *testing.T) {
 	t.Parallel()
-	p := start(t, inMemory).partition("t", func(c *Config) { c.SegmentJitterMs = math.MaxInt64 })
+	p := start(t, inMemory(t)).partition("t", func(c *Config) { c.SegmentJitterMs = math.MaxInt64 })
 	for range 5 {
 		put(t, p, keyed(0, 1000, "k=v"))
 	}
@@ -23,7 +23,7 @@ func TestJitterStaysBelowSegmentMs(t *testing.T) {
 
 func TestDeleteDelayOfNeverKeepsTheFiles(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	kept := h.partition("kept", rollEachBatch, func(c *Config) { c.FileDeleteDelayMs = math.MaxInt64 })
 	gone := h.partition("gone", rollEachBatch, func(c *Config) { c.FileDeleteDelayMs = 20 })
 	has := func(p *Partition) bool {

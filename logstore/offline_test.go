@@ -35,7 +35,7 @@ type losingLog struct {
 var losingRecords = []string{"below the recovery point", "synced", "journaled", severalBlocks}
 
 func newLosingLog(t *testing.T, network bool) *losingLog {
-	l := &losingLog{mem: vfs.NewRecording()}
+	l := &losingLog{mem: recordingVolume(t)}
 	makeDataDir(t, l.mem)
 	l.harness = journaled(t, nil, func(o *Options) {
 		o.FS, o.ReopenIntervalMs = l.mem, 3_600_000
@@ -277,7 +277,7 @@ func TestHalfCreatedFilesAreReplaced(t *testing.T) {
 	for _, suffix := range []string{layout.LogSuffix, layout.TxnIndexSuffix, layout.IndexSuffix, "checkpoint.tmp"} {
 		t.Run(suffix, func(t *testing.T) {
 			t.Parallel()
-			m := vfs.NewRecording()
+			m := recordingVolume(t)
 			makeDataDir(t, m)
 			var full atomic.Bool
 			volume := networkMem{&vfs.Faulty{FS: m, Before: func(op vfs.Op) error {

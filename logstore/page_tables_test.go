@@ -13,7 +13,7 @@ import (
 func TestPartitionsTakeTurnsWithPageTables(t *testing.T) {
 	t.Parallel()
 	const tables = 8
-	h := start(t, inMemory, func(o *Options) {
+	h := start(t, inMemory(t), func(o *Options) {
 		o.Memory = &budget.Budget{LimitBytes: tables * 4096 * pageTableMemoryRatio}
 	})
 	value := strings.Repeat("x", 200<<10)

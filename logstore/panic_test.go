@@ -15,7 +15,7 @@ import (
 
 func TestPanicInValidationFailsTheBatch(t *testing.T) {
 	t.Parallel()
-	p := start(t, inMemory).partition(t.Name())
+	p := start(t, inMemory(t)).partition(t.Name())
 	one := keyed(batch.LZ4, 1000, "k=v")
 	stop := contain.Inject("validation", p.log.Topic)
 	defer contain.Inject("recode", p.log.Topic)()
@@ -44,7 +44,7 @@ func TestPanicInTheCleanerStopsOnePartition(t *testing.T) {
 	t.Parallel()
 	for _, point := range []string{"offset map", "cleaned segment"} {
 		memory := budget.New(128 << 20)
-		h := start(t, inMemory, func(o *Options) { o.Memory = &memory })
+		h := start(t, inMemory(t), func(o *Options) { o.Memory = &memory })
 		p, other := dirtyPartition(h, t.Name()), dirtyPartition(h, "other")
 		stop := contain.Inject(point, p.log.Topic)
 		h.s.compactor.CleanDirtiest()
@@ -73,7 +73,7 @@ func TestPanicThatChangesALogIsFatal(t *testing.T) {
 	t.Parallel()
 	const variable = "KAAS_TEST_PANIC_POINT"
 	if point := os.Getenv(variable); point != "" {
-		h := start(t, inMemory)
+		h := start(t, inMemory(t))
 		contain.Inject(point, "t")
 		t.Log(contain.Request.Run(h.s.logger, func() error {
 			dirtyPartition(h, "t")

@@ -149,7 +149,7 @@ func TestFailedWriteOutIsAFailedSync(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := vfs.NewRecording()
+			m := recordingVolume(t)
 			var failing atomic.Bool
 			h := recorded(t, m, func(op vfs.Op) error {
 				if isLogOp(op, vfs.OpWriteOut) && failing.Swap(false) {
@@ -189,7 +189,7 @@ func TestActiveHalfGrowsWhileTheWriteBackIsLate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m, proceed := vfs.NewRecording(), make(chan struct{})
+			m, proceed := recordingVolume(t), make(chan struct{})
 			defer close(proceed)
 			makeDataDir(t, m)
 			hook := func(op vfs.Op) error {
@@ -335,7 +335,7 @@ func TestRollInAWaveSyncsItsDirectoryBetweenWritesAndSyncs(t *testing.T) {
 			var seen logOps
 			var armed atomic.Bool
 			beforeDirectory := make(chan string, 1)
-			m := vfs.NewRecording()
+			m := recordingVolume(t)
 			h := recorded(t, m, func(op vfs.Op) error {
 				if op.Kind == vfs.OpSyncDir && strings.Contains(op.Name, "/a-") && armed.Swap(false) {
 					_, order := seen.take()

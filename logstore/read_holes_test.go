@@ -13,7 +13,7 @@ import (
 func TestOnlyADenseMissMakesASegmentCold(t *testing.T) {
 	t.Parallel()
 	for missingBytes, cold := range map[int64]bool{4096: false, 1 << 20: true} {
-		h := start(t, neverEvicted())
+		h := start(t, neverEvicted(t))
 		for range 8 {
 			put(t, h.partition("a"), records(strings.Repeat("v", 500_000)))
 		}

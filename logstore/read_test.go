@@ -19,21 +19,20 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
 
 // neverEvicted keeps the files in memory: a machine may drop clean pages of a disk at any time.
-func neverEvicted() func(*Options) {
-	fs := vfs.NewMem()
+func neverEvicted(t testing.TB) func(*Options) {
+	fs := memoryVolume(t)
 	return func(o *Options) { o.FS = fs }
 }
 
 func TestReadBounds(t *testing.T) {
 	t.Parallel()
 	now := time.Now() // stands still: an index that was not looked into for long is not looked into without waiting
-	h := start(t, neverEvicted(), func(o *Options) { o.Clock = func() time.Time { return now } })
+	h := start(t, neverEvicted(t), func(o *Options) { o.Clock = func() time.Time { return now } })
 	p := h.partition("a", func(c *Config) { c.SegmentBytes, c.IndexIntervalBytes = 4000, 200 })
 	var sizes []int
 	for i := range 60 {
@@ -488,7 +487,7 @@ func TestAfterAMissReadersLeaveTheLoop(t *testing.T) {
 	t.Parallel()
 	var laterMs atomic.Int64
 	now := time.Now()
-	h := start(t, neverEvicted(), func(o *Options) {
+	h := start(t, neverEvicted(t), func(o *Options) {
 		o.Clock = func() time.Time { return now.Add(time.Duration(laterMs.Load()) * time.Millisecond) }
 	})
 	p := h.partition("a")
@@ -552,7 +551,7 @@ func TestAfterAMissReadersLeaveTheLoop(t *testing.T) {
 func TestWarmSlices(t *testing.T) {
 	t.Parallel()
 	var laterMs atomic.Int64
-	p := start(t, neverEvicted(), func(o *Options) {
+	p := start(t, neverEvicted(t), func(o *Options) {
 		o.Clock = func() time.Time { return time.Now().Add(time.Duration(laterMs.Load()) * time.Millisecond) }
 	}).partition("a")
 	put(t, p, records("x"))
@@ -582,7 +581,7 @@ func TestWarmSlices(t *testing.T) {
 func TestMisfitIsLookedForOnce(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	h := start(t, neverEvicted(), func(o *Options) { o.Clock = func() time.Time { return now } })
+	h := start(t, neverEvicted(t), func(o *Options) { o.Clock = func() time.Time { return now } })
 	size := len(records("large"))
 	put(t, h.partition("a"), records("large"))
 	put(t, h.partition("a"), records("s"))

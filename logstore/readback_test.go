@@ -26,7 +26,7 @@ type unwrittenDisk struct {
 
 // newUnwrittenDisk leaves recoveries to the test.
 func newUnwrittenDisk(t *testing.T) *unwrittenDisk {
-	d := &unwrittenDisk{mem: vfs.NewRecording()}
+	d := &unwrittenDisk{mem: recordingVolume(t)}
 	d.harness = recorded(t, d.mem, d.before, func(o *Options) { o.ReopenIntervalMs = 3_600_000 })
 	return d
 }
@@ -195,7 +195,7 @@ func TestWholeSyncsMakeNoSyncInTwoSteps(t *testing.T) {
 	t.Parallel()
 	for _, whole := range []bool{false, true} {
 		var split atomic.Bool
-		h := recorded(t, vfs.NewRecording(), func(op vfs.Op) error {
+		h := recorded(t, recordingVolume(t), func(op vfs.Op) error {
 			if op.Kind == vfs.OpWriteOut {
 				split.Store(true)
 			}

@@ -70,7 +70,7 @@ func TestReadWithAbortedNoticesRetention(t *testing.T) {
 	var armed atomic.Pointer[Partition]
 	var deletion sync.WaitGroup
 	defer deletion.Wait()
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if op.Kind != vfs.OpOpen || !strings.HasSuffix(op.Name, "00000000000000000000"+layout.LogSuffix) {
 			return nil
 		}

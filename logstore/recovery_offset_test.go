@@ -16,7 +16,7 @@ import (
 func TestImpossibleOffsetAfterTheRecoveryPoint(t *testing.T) {
 	t.Parallel()
 	for offset, opens := range map[int64]bool{-5: true, 0: true, 1: false} {
-		files := vfs.NewMem()
+		files := memoryVolume(t)
 		torn := batch.View(bytes.Clone(records("c")))
 		torn.SetBaseOffset(offset)
 		log := append(bytes.Clone(records("a", "b")), torn...)

@@ -63,7 +63,7 @@ func TestRemoteSegmentsAnswerAsLocalOnes(t *testing.T) {
 			t.Parallel()
 			b := new(fakeBucket)
 			clock, _, _ := movable()
-			h := start(t, inMemory, clock, b.option)
+			h := start(t, inMemory(t), clock, b.option)
 			write := func(topic string) *Partition {
 				p := h.partition(topic, compacted, func(c *Config) { c.SegmentBytes = 1500 })
 				for n := range 60 {

@@ -51,7 +51,7 @@ func TestRollsWaitForMemory(t *testing.T) {
 		"segment.index.bytes":   func(c *Config) { c.SegmentIndexBytes = 16 },
 		"max.compaction.lag.ms": func(c *Config) { c.CleanupCompact, c.MaxCompactionLagMs = true, 1 },
 	} {
-		h := start(t, inMemory, memoryForSegments(0))
+		h := start(t, inMemory(t), memoryForSegments(0))
 		p := h.partition("t", rolls)
 		for offset := range int64(300) {
 			putSpaced(t, p, 1, strings.Repeat("x", 16<<10))
@@ -77,7 +77,7 @@ func TestRollsWaitForMemory(t *testing.T) {
 func TestLogsShrinkWithoutMemoryForSegments(t *testing.T) {
 	t.Parallel()
 	clock, nowMs, advance := movable()
-	h := start(t, inMemory, clock, memoryForSegments(0))
+	h := start(t, inMemory(t), clock, memoryForSegments(0))
 	expiring := h.partition("expiring", func(c *Config) { c.SegmentMs, c.RetentionMs = 1, 5000 })
 	compact := h.partition("compact", compacted, func(c *Config) { c.MaxCompactionLagMs = 1 })
 	for range 50 {
@@ -117,7 +117,7 @@ func TestTieringWithoutMemoryForSegments(t *testing.T) {
 
 func TestSegmentsAreCountedOnce(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, memoryForSegments(100), func(o *Options) {
+	h := start(t, inMemory(t), memoryForSegments(100), func(o *Options) {
 		o.Dirs, o.ReopenIntervalMs = []string{"/a", "/b"}, 1
 	})
 	counted := func(when string, want int64) {
@@ -172,7 +172,7 @@ func TestSegmentEstimateCoversTheHeap(t *testing.T) {
 
 func TestActiveSegmentsShareTheMemoryForAborted(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, memoryForSegments(34)) // a quarter holds 204 aborted transactions
+	h := start(t, inMemory(t), memoryForSegments(34)) // a quarter holds 204 aborted transactions
 	for i, topic := range []string{"fits", "rolls"} {
 		p := h.partition(topic)
 		for n := range int32(150) {
@@ -192,7 +192,7 @@ func TestActiveSegmentsShareTheMemoryForAborted(t *testing.T) {
 // The transactions span the windows in which the cleaner loads the aborted ones.
 func TestCleanerHoldsFewAbortedTransactions(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, func(o *Options) {
+	h := start(t, inMemory(t), func(o *Options) {
 		o.Memory = &budget.Budget{LimitBytes: 4 * locallog.MemoryPerAbortedBytes}
 	})
 	p := h.partition("t", compacted, func(c *Config) { c.SegmentBytes = 1 << 30 })
@@ -263,7 +263,7 @@ func TestTakeoverWithoutMemoryForTheJournal(t *testing.T) {
 
 func TestStartLeavesSmallSnapshotsToTheJanitor(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("t", rollEachBatch)
 	defer p.log.BeginCheckpoint().End() // writing them would block
 	putSpaced(t, p, 100, "v")

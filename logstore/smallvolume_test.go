@@ -216,7 +216,7 @@ func smallVolumeConfig(c *Config) {
 
 func smallVolumeRound(t *testing.T, rng *rand.Rand, round int) (records int, v *smallVolume) {
 	const partitions, producers = 3, 2
-	v = &smallVolume{m: vfs.NewRecording(), rng: rand.New(rand.NewPCG(rng.Uint64(), 1))}
+	v = &smallVolume{m: recordingVolume(t), rng: rand.New(rand.NewPCG(rng.Uint64(), 1))}
 	makeDataDir(t, v.m)
 	h := start(t, func(o *Options) {
 		o.Dirs, o.FS, o.ReopenIntervalMs, o.Cleaner, o.JournalBytes = []string{"/data"}, &vfs.Faulty{FS: v.m, Before: v.before}, 1, byHand, -1

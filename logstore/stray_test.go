@@ -140,14 +140,14 @@ func TestJournalOfAStray(t *testing.T) {
 func TestStraysThatStay(t *testing.T) {
 	t.Parallel()
 	var failing atomic.Bool
-	files := vfs.NewMem()
+	files := memoryVolume(t)
 	fsys := &vfs.Faulty{FS: files, Before: func(op vfs.Op) error {
 		if failing.Load() && op.Kind == vfs.OpRename {
 			return unix.EIO
 		}
 		return nil
 	}}
-	h := start(t, inMemory, func(o *Options) { o.FS = fsys })
+	h := start(t, inMemory(t), func(o *Options) { o.FS = fsys })
 	put(t, h.partition("t"), records("a"))
 	put(t, h.ensureID("t", otherID), records("b"))
 	if err := h.s.Stray(func(string, int32, [16]byte) bool { return false }); err != nil {
@@ -193,14 +193,14 @@ func TestStraysThatStay(t *testing.T) {
 func TestStrayKeepsItsEnd(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
-	files := vfs.NewMem()
+	files := memoryVolume(t)
 	fsys := &vfs.Faulty{FS: files, Before: func(op vfs.Op) error {
 		if full.Load() && strings.Contains(op.Name, layout.HandoverName+layout.TemporarySuffix) {
 			return unix.ENOSPC
 		}
 		return nil
 	}}
-	h := start(t, inMemory, func(o *Options) { o.FS = fsys })
+	h := start(t, inMemory(t), func(o *Options) { o.FS = fsys })
 	p := h.partition("t")
 	put(t, p, records("a", "b"))
 	want := recovery.Handover{Point: 1, CleanedTo: 1, Acknowledged: 1, LinkedBelow: 2}

@@ -22,7 +22,7 @@ type swapScene struct {
 }
 
 func newSwapScene(t *testing.T) *swapScene {
-	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, vfs.NewMem() })
+	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, memoryVolume(t) })
 	s := &swapScene{h, t, loss{}.fill(t, h)}
 	h.kill()
 	return s

@@ -85,7 +85,7 @@ func allValues(t testing.TB, p *Partition) []string {
 // power failure after the next clean stop finds the file as it was noted.
 func TestZerosThatWereCutStayCut(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewRecording()
+	m := recordingVolume(t)
 	makeDataDir(t, m)
 	h := start(t, func(o *Options) {
 		o.Dirs, o.FS, o.Cleaner = []string{"/data"}, m, byHand

@@ -14,7 +14,7 @@ import (
 // than journal would report them as lost.
 func TestTakeoverKnowsNoEndBeyondTheJournal(t *testing.T) {
 	t.Parallel()
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	a := incarnation(t, m, "/v/a")
 	old := a.create()
 	dir := old.logDir()

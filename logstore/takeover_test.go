@@ -241,7 +241,7 @@ func TestZombieAtEveryStep(t *testing.T) {
 
 // takeOverWhile reports whether the takeover had as many steps. It may keep journalBytes in memory.
 func takeOverWhile(t *testing.T, step int, journalBytes int64, act func(*testing.T, *harness, *Partition)) (acted bool) {
-	m := vfs.NewMem()
+	m := memoryVolume(t)
 	var left atomic.Int64
 	var a *harness
 	var old *Partition

@@ -115,7 +115,7 @@ func TestEvictionDuringATakeover(t *testing.T) {
 }
 
 func evictWhileTakenOver(t *testing.T, step int64, evictedBefore bool) (acted bool) {
-	m, bucket := vfs.NewMem(), new(fakeBucket)
+	m, bucket := memoryVolume(t), new(fakeBucket)
 	var left atomic.Int64
 	var old *Partition
 	fsys := guardLinks(t, m)

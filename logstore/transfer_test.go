@@ -247,16 +247,6 @@ func (h *harness) expectQuiet() {
 	}
 }
 
-func memoryVolume(t testing.TB) *vfs.Mem {
-	m := vfs.NewMem()
-	t.Cleanup(func() {
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return m
-}
-
 // TestReleaseThereAndBack: a move scans nothing and keeps all state, and the first holder's journal does not
 // write over the compacted log that comes back.
 func TestReleaseThereAndBack(t *testing.T) {
@@ -328,7 +318,7 @@ func TestFailedReleaseGoesOnServing(t *testing.T) {
 
 func TestEnsureInChoosesTheLogDirectory(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory, func(o *Options) { o.Dirs = []string{"/a", "/b"} })
+	h := start(t, inMemory(t), func(o *Options) { o.Dirs = []string{"/a", "/b"} })
 	for partition := range int32(3) {
 		p, err := h.s.EnsureIn("/b", Lead{"t", topicID, partition, 4}, DefaultConfig())
 		if err != nil || p.Dir() != "/b" || p.LeaderEpoch() != 4 {

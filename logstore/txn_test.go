@@ -311,7 +311,7 @@ func TestAbortedWithinASlice(t *testing.T) {
 func TestFailedSyncOfAnEndIsKept(t *testing.T) {
 	t.Parallel()
 	var failing atomic.Bool
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		if op.Kind == vfs.OpDatasync && strings.HasSuffix(op.Name, layout.TxnIndexSuffix) && failing.Swap(false) {
 			return unix.EIO
 		}

@@ -33,12 +33,7 @@ type aborts struct {
 
 func newAborts(t *testing.T) *aborts {
 	t.Helper()
-	a := &aborts{t: t, m: vfs.NewRecording(), files: map[string][]byte{}}
-	t.Cleanup(func() {
-		if err := a.m.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	a := &aborts{t: t, m: recordingVolume(t), files: map[string][]byte{}}
 	makeDataDir(t, a.m)
 	fsys := &vfs.Faulty{FS: a.m, Before: func(op vfs.Op) error {
 		if a.full.Load() && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpCreate) && strings.Contains(op.Name, "txnindex") {
@@ -288,7 +283,7 @@ func TestTransactionIndexCopiedBeforeTheSnapshot(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	var order []string // what got its name; owner: mu
-	fsys := &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+	fsys := &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if name := strings.TrimSuffix(filepath.Base(op.Name), layout.TemporarySuffix); op.Kind == vfs.OpRename && strings.HasPrefix(name, "0") {

@@ -30,7 +30,7 @@ func TestRetentionWritesOneCheckpoint(t *testing.T) {
 	t.Parallel()
 	var written atomic.Int64
 	h := start(t, func(o *Options) {
-		o.FS = &vfs.Faulty{FS: vfs.NewMem(), Before: func(op vfs.Op) error {
+		o.FS = &vfs.Faulty{FS: memoryVolume(t), Before: func(op vfs.Op) error {
 			if op.Kind == vfs.OpRename && strings.Contains(op.Name, layout.RecoveryPointName) {
 				written.Add(1)
 			}

@@ -38,7 +38,7 @@ func withoutLargestTimestamp(b []byte) []byte {
 
 func TestBadRecordsAreRefused(t *testing.T) {
 	t.Parallel()
-	p := start(t, inMemory).partition("t")
+	p := start(t, inMemory(t)).partition("t")
 	// Attributes, timestamp delta, offset delta, key, value and headers; numbers are zigzag, so 1 is null.
 	record := func(fields ...byte) []byte { return append([]byte{byte(2 * len(fields))}, fields...) }
 	first, last := record(0, 0, 0, 1, 2, 'v', 0), record(0, 0, 4, 1, 20, '0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 0)
@@ -70,7 +70,7 @@ func TestBadRecordsAreRefused(t *testing.T) {
 func TestTimestampsComeFromTheRecords(t *testing.T) {
 	t.Parallel()
 	var clock jumping
-	h := start(t, inMemory, clock.options)
+	h := start(t, inMemory(t), clock.options)
 	for codec := range batch.Zstd + 1 {
 		p := h.partition(fmt.Sprint("t", codec), func(c *Config) { c.TimestampBeforeMaxMs = 10_000 })
 		of := func(middleMs int64) []byte {
@@ -97,7 +97,7 @@ func TestTimestampsComeFromTheRecords(t *testing.T) {
 
 func TestTrustedCompressedBatches(t *testing.T) {
 	t.Parallel()
-	p := start(t, inMemory).partition("t", func(c *Config) { c.TrustCompressed = true })
+	p := start(t, inMemory(t)).partition("t", func(c *Config) { c.TrustCompressed = true })
 	garbage := bytes.Repeat([]byte{0x55}, 40)
 	put(t, p, rawRecords(batch.Zstd, 2, garbage))
 	for name, b := range map[string][]byte{
@@ -117,7 +117,7 @@ func TestUntimedBatchesCountFromTheLastAppend(t *testing.T) {
 	const hourMs = 3_600_000
 	for _, restart := range []bool{false, true} {
 		var clock jumping
-		h := start(t, inMemory, clock.options)
+		h := start(t, inMemory(t), clock.options)
 		now := time.Now().UnixMilli() // files have the time of the system
 		hour := func(c *Config) { c.RetentionMs, c.SegmentMs = hourMs, 1<<62 }
 		clock.clockMs.Store(now - 2*hourMs)
@@ -151,7 +151,7 @@ func TestUntimedBatchesCountFromTheLastAppend(t *testing.T) {
 func TestCompactionLagOfUntimedRecords(t *testing.T) {
 	t.Parallel()
 	var clock jumping
-	h := start(t, inMemory, clock.options)
+	h := start(t, inMemory(t), clock.options)
 	p := h.partition("c", compacted, func(c *Config) { c.MinCompactionLagMs = 60_000 })
 	for n := range 10 {
 		put(t, p, keyed(0, batch.NoTimestamp, fmt.Sprintf("k=%d %s", n, strings.Repeat("x", 200))))
@@ -167,7 +167,7 @@ func TestCompactionLagOfUntimedRecords(t *testing.T) {
 
 func TestReadSkipsEmptyBatches(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("c", compacted)
 	for n := range 30 {
 		key := "same"
@@ -200,7 +200,7 @@ func TestReadSkipsEmptyBatches(t *testing.T) {
 
 func TestMaxDecompressedBytes(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	limit := func(bytes int32) func(*Config) { return func(c *Config) { c.MaxDecompressedBytes = bytes } }
 	large := func() []byte { return keyed(batch.Zstd, 1000, "k="+strings.Repeat("x", 2000)) }
 	p := h.partition("c", compacted, limit(1000))
@@ -238,7 +238,7 @@ func TestStoredBatchBeyondTheLimit(t *testing.T) {
 	fields := binary.AppendVarint([]byte{0, 0, 0, 2, 'k'}, valueBytes)
 	before := append(binary.AppendVarint(nil, int64(len(fields)+valueBytes+1)), fields...)
 	sent := rawRecords(batch.Zstd, 1, slices.Concat(w.EncodeAll(before, nil), bytes.Repeat(w.EncodeAll(make([]byte, mib), nil), valueBytes/mib), w.EncodeAll([]byte{0}, nil)))
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("c", compacted, func(c *Config) { c.SegmentBytes, c.DeleteRetentionMs = 100_000, 0 })
 	if _, err := p.Append(sent, AppendOptions{}); !errors.Is(err, ErrMessageTooLarge) {
 		t.Fatalf("produce: %v", err)
@@ -269,7 +269,7 @@ func TestStoredBatchBeyondTheLimit(t *testing.T) {
 func TestCompactionOfABatchWithManyKeys(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	h := start(t, inMemory)
+	h := start(t, inMemory(t))
 	p := h.partition("c", compacted, func(c *Config) { c.SegmentBytes, c.SegmentMs = 1<<20, 1 })
 	b := batch.Builder{Compression: batch.LZ4}
 	for n := range limits.CleanerBatchKeys + 1 {
