@@ -86,6 +86,8 @@ func TestReadsDoNotDependOnWhereTheBytesAre(t *testing.T) {
 			b := stamped(int64(1000+i), fmt.Sprint(i), strings.Repeat("v", random.IntN(1000)))
 			put(t, twin, bytes.Clone(b))
 			if random.IntN(200) == 0 {
+				// Behind a late write-back the journal is full, and each commit empties the tail.
+				awaitWriteBack(t, h.s.dirs[0].Commits)
 				put(t, p, b)
 				lastWritten = p.HighWatermark() - 1
 			} else {
