@@ -93,7 +93,7 @@ func Restore(ctx context.Context, o Options) (_ Summary, err error) {
 		if err != nil {
 			return Summary{}, err
 		}
-		defer func() { _ = lock.Close() }() // a directory that was only locked
+		defer func() { _ = vfs.CloseLocked(lock) }() // a directory that was only locked
 	}
 	leftovers, err := r.checkEmpty()
 	if err == nil && !r.SkipDamaged {

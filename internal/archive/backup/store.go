@@ -52,6 +52,7 @@ type store struct {
 func (s *store) path(names ...string) string { return filepath.Join(s.dir, filepath.Join(names...)) }
 
 // lockPath excludes other backups and restores. A broker takes the same lock on its log directories.
+// Release it with vfs.CloseLocked.
 func lockPath(path string, flag, how int) (*os.File, error) {
 	f, err := os.OpenFile(path, flag, 0)
 	if err != nil {
@@ -101,7 +102,7 @@ func (s *store) lock(path string, flag, how int) error {
 
 func (s *store) close() (err error) {
 	for _, f := range s.locks {
-		err = errors.Join(err, f.Close())
+		err = errors.Join(err, vfs.CloseLocked(f))
 	}
 	return err
 }

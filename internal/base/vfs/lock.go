@@ -65,7 +65,7 @@ func (osFS) Lock(name string) (Lock, error) {
 	}
 	file, err := lockFile(name)
 	if err != nil {
-		return nil, errors.Join(err, dir.Close())
+		return nil, errors.Join(err, CloseLocked(dir))
 	}
 	return &osLock{name: name, dir: dir, file: file}, nil
 }
@@ -88,7 +88,7 @@ func lockFile(name string) (*os.File, error) {
 		err = &fs.PathError{Op: "lock", Path: name, Err: err}
 	}
 	if err != nil {
-		return nil, errors.Join(err, f.Close())
+		return nil, errors.Join(err, CloseLocked(f))
 	}
 	return f, nil
 }
@@ -177,7 +177,7 @@ func RenewLock(lock Lock) (renewed bool, err error) {
 	}
 	old := l.file
 	l.file = file
-	return true, old.Close()
+	return true, CloseLocked(old)
 }
 
 func (l *osLock) Unlock() error {
@@ -186,14 +186,17 @@ func (l *osLock) Unlock() error {
 	if l.dir == nil {
 		return nil
 	}
-	// A child that is between fork and exec has copies of the descriptors, so closing alone would
-	// keep the locks for a moment. The directory may never have been locked.
-	_ = unix.Flock(int(l.dir.Fd()), unix.LOCK_UN)
-	err := errors.Join(
-		unix.Flock(int(l.file.Fd()), unix.LOCK_UN),
-		unix.FcntlFlock(l.file.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK}),
-		l.file.Close(), l.dir.Close(),
-	)
+	err := errors.Join(CloseLocked(l.file), CloseLocked(l.dir))
 	l.dir = nil
 	return err
+}
+
+// CloseLocked releases the flock and the open file description locks of f, and closes it.
+// A child that is between fork and exec has copies of all descriptors, so closing alone would
+// keep the locks until its exec.
+func CloseLocked(f *os.File) error {
+	// A file system refuses to unlock only what it cannot lock, and the close releases the rest.
+	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN)
+	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK})
+	return f.Close()
 }

@@ -98,3 +98,28 @@ func TestLockKeepsTheMarkOfItsFile(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A child between fork and exec shares the open file description, as a duplicate does.
+func TestCloseLockedReleasesWhatAChildShares(t *testing.T) {
+	t.Parallel()
+	name := filepath.Join(t.TempDir(), LockName)
+	file, err := lockFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	shared, err := unix.FcntlInt(file.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(shared)
+	if err := CloseLocked(file); err != nil {
+		t.Fatal(err)
+	}
+	lock, err := OS.Lock(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := lock.Unlock(); err != nil {
+		t.Error(err)
+	}
+}

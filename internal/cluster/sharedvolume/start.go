@@ -281,6 +281,5 @@ func (l *nodeLock) release() error {
 	}
 	file := l.file
 	l.file = nil
-	// A child between fork and exec has a copy of the descriptor, so closing alone would not release it at once.
-	return errors.Join(unix.FcntlFlock(file.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK}), file.Close())
+	return vfs.CloseLocked(file)
 }
