@@ -71,11 +71,47 @@ func TestDeadLettersNeedTheConsentOfTheTopic(t *testing.T) {
 		f.produce(0, 1, 0)
 		a := f.consumer("a")
 		a.fetch(1).is("p0 0-0#1 [0-0]")
-		a.fetch(1, ackOf(sharepartition.Reject, 0, 0)).is("p0 1-1#1 [1-1]") // the partition goes on
-		if f.metric("kaas_share_dead_letters_total", "failed") != 1 || f.Store.Get("dlq.other", 0).LogEndOffset() != 0 || f.Store.Get("dlq.missing", 0) != nil {
-			t.Fatalf("%s was written to, or the failure is not counted", topic)
+		a.ack(ackOf(sharepartition.Reject, 0, 0)).is("p0")
+		f.awaitFailedDeadLetters()
+		if f.Store.Get("dlq.other", 0).LogEndOffset() != 0 || f.Store.Get("dlq.missing", 0) != nil {
+			t.Fatalf("%s was written to", topic)
 		}
+		f.configure(map[string]string{"errors.deadletterqueue.topic.name": ""})
+		a.fetch(1).is("p0 1-1#1 [1-1]") // a group without a dead-letter topic goes on
 	}
+}
+
+func (f *shareFixture) awaitFailedDeadLetters() {
+	testutil.Await(f.t, "two attempts have failed", func() bool {
+		return f.metric("kaas_share_dead_letters_total", "failed") >= 2
+	})
+}
+
+func TestRecordIsUnfinishedUntilItsDeadLetterIsWritten(t *testing.T) {
+	f := newShareFixture(t, 1)
+	f.configure(map[string]string{
+		"errors.deadletterqueue.topic.name":         "dlq.late",
+		"errors.deadletterqueue.copy.record.enable": "true",
+	})
+	finished := func() (n int64) {
+		f.store.Summary(sharestate.Key{Group: "g", TopicID: f.topic}, func(s sharestate.State, _ *kerr.Error) {
+			n = s.StartOffset + int64(s.CompleteCount)
+		})
+		return n
+	}
+	f.produce(0, 1, 0)
+	a := f.consumer("a")
+	a.fetch(1).is("p0 0-0#1 [0-0]")
+	a.ack(ackOf(sharepartition.Reject, 0, 0)).is("p0")
+	f.awaitFailedDeadLetters()
+	if n := finished(); n != 0 {
+		t.Fatalf("%d records are finished without a dead letter", n)
+	}
+	testutil.Must(t, f.TopicCreator.EnsureTopic(t.Context(), "dlq.late", 1, deadletter.TopicConfig()))
+	if got := deadLetters(t, f.Broker, "dlq.late", 1); got != "0|0|Offset rejected by client." {
+		t.Fatal(got)
+	}
+	testutil.Await(t, "the record is finished", func() bool { return finished() == 1 })
 }
 
 func TestDeadLettersResumeOnAnotherBroker(t *testing.T) {

@@ -204,7 +204,7 @@ var Families = []Family{
 	{"kaas_share_records_acknowledged_total", KindCounter, []string{"type"}, "Offsets that share consumers acknowledged: accept, release, reject, renew or gap.", "kafka.server:type=ShareGroupMetrics,name=RecordAcknowledgementsPerSec"},
 	{"kaas_share_locks_expired_total", KindCounter, nil, "Records whose locks expired without an acknowledgement.", "kafka.server:type=SharePartitionMetrics,name=AcquisitionLockTimeoutPerSec"},
 	{"kaas_share_writes_failed_total", KindCounter, nil, "Writes of share state that failed. Their acknowledgements got an error.", ""},
-	{"kaas_share_dead_letters_total", KindCounter, []string{"result"}, "Records for dead-letter topics: written, or failed and archived without a dead letter.", ""},
+	{"kaas_share_dead_letters_total", KindCounter, []string{"result"}, "Records for dead-letter topics: written, or failed, once for each attempt. The broker tries again.", ""},
 	{"kaas_transactions", KindGauge, []string{"state"}, "Transactional ids by the state of their transaction.", ""},
 	{"kaas_transactions_ended_total", KindCounter, []string{"result"}, "Transactions that were committed or aborted, including those that timed out.", ""},
 	{"kaas_transactions_timed_out_total", KindCounter, nil, "Transactions that were aborted because they timed out.", ""},

@@ -22,21 +22,21 @@ import (
 	"kaas/internal/share/sharepartition"
 	"kaas/logstore"
 	"kaas/meta"
+	"kaas/meta/config"
 )
 
 // A record that is due for the dead-letter topic is stored as Archiving, written to that topic, and then
-// stored as Archived. After a crash in between it is written again. As in Kafka, a record that cannot be
-// written is archived all the same, or it would stop the whole partition.
+// stored as Archived. After a crash in between it is written again. A record that cannot be written
+// stays Archiving and holds the start offset back, until a write succeeds or the group has no
+// dead-letter topic any more.
 
 const (
 	// deadLetterWriters is the number of share partitions that read and write dead letters at once.
 	deadLetterWriters = 4
-	// deadLetterAttempts is how often a batch is written before its records are given up, as in Kafka.
-	// The pause begins at deadLetterBackoff and doubles, so the attempts outlast a failover. Each has
-	// deadLetterTimeout.
-	deadLetterAttempts = 9
-	deadLetterBackoff  = 125 * time.Millisecond
-	deadLetterTimeout  = 30 * time.Second
+	// The pause after a failed attempt doubles from deadLetterBackoff to deadLetterMaxBackoff.
+	deadLetterBackoff    = 125 * time.Millisecond
+	deadLetterMaxBackoff = 4 * time.Second
+	deadLetterTimeout    = 30 * time.Second
 	// A request to another broker has the topic id, the partition and the batch.
 	topicIDBytes          = 16
 	deadLetterHeaderBytes = topicIDBytes + 4
@@ -67,25 +67,28 @@ func (sp *sharePartition) writeDeadLetters() {
 	}
 }
 
-// writeDeadLetterBatch writes as many letters as fit one batch, or gives all of them up.
+// writeDeadLetterBatch writes as many letters as fit one batch. It tries until that succeeds.
 func (sp *sharePartition) writeDeadLetterBatch(letters []sharepartition.DeadLetter) (finished, rest []sharepartition.DeadLetter) {
 	s := sp.server
-	backoff := pace.Backoff{First: deadLetterBackoff, Max: deadLetterBackoff << deadLetterAttempts}
-	for attempt := 1; ; attempt++ {
-		written, err := sp.tryDeadLetterBatch(slices.Clone(letters))
-		switch {
-		case err == nil:
-			s.counters.deadLetters.Add(countRecords(written.Letters))
-			return written.Letters, written.Rest
-		case s.ctx.Err() != nil || sp.dropped.Load():
-			return nil, letters // the next leader writes them
-		case attempt == deadLetterAttempts || !kerr.IsRetriable(err):
-			s.counters.lostDeadLetters.Add(countRecords(letters))
-			sp.warn("records are archived without being written to the dead-letter topic",
-				"first_offset", letters[0].First, "records", countRecords(letters), "error", err)
+	backoff := pace.Backoff{First: deadLetterBackoff, Max: deadLetterMaxBackoff}
+	for {
+		settings := s.groupConfig(sp.key.Group)
+		if settings.DeadLetterTopic == "" {
 			return letters, nil
 		}
-		pace.Sleep(s.ctx, backoff.Next())
+		written, err := sp.tryDeadLetterBatch(slices.Clone(letters), &settings)
+		if err == nil {
+			s.counters.deadLetters.Add(countRecords(written.Letters))
+			return written.Letters, written.Rest
+		}
+		if s.ctx.Err() == nil {
+			s.counters.failedDeadLetters.Add(countRecords(letters))
+			sp.warn("records stay unfinished until their dead letters can be written",
+				"first_offset", letters[0].First, "records", countRecords(letters), "error", err)
+		}
+		if !pace.Sleep(s.ctx, backoff.Next()) || sp.dropped.Load() {
+			return nil, letters // the next load finds them
+		}
 	}
 }
 
@@ -97,7 +100,7 @@ func countRecords(letters []sharepartition.DeadLetter) (n int64) {
 }
 
 // tryDeadLetterBatch is one attempt of writeDeadLetterBatch.
-func (sp *sharePartition) tryDeadLetterBatch(letters []sharepartition.DeadLetter) (deadletter.Batch, error) {
+func (sp *sharePartition) tryDeadLetterBatch(letters []sharepartition.DeadLetter, settings *config.ShareDelivery) (deadletter.Batch, error) {
 	s := sp.server
 	select {
 	case s.deadLetterSlots <- struct{}{}:
@@ -107,7 +110,6 @@ func (sp *sharePartition) tryDeadLetterBatch(letters []sharepartition.DeadLetter
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, deadLetterTimeout)
 	defer cancel()
-	settings := s.groupConfig(sp.key.Group)
 	topic, err := s.deadLetterTopic(ctx, settings.DeadLetterTopic)
 	if err != nil {
 		return deadletter.Batch{}, err
@@ -127,16 +129,16 @@ func (sp *sharePartition) tryDeadLetterBatch(letters []sharepartition.DeadLetter
 	if err != nil {
 		return deadletter.Batch{}, err
 	}
-	if readErr != nil && !errors.Is(readErr, logstore.ErrCorruptMessage) {
-		return deadletter.Batch{}, fmt.Errorf("%w: reading the records: %w", kerr.KafkaStorageError, readErr)
+	if readErr != nil {
+		return deadletter.Batch{}, fmt.Errorf("reading the records: %w", readErr)
 	}
 	index := sp.key.Partition % int32(len(topic.Partitions))
 	if err := s.sendDeadLetters(ctx, topic.ID, index, encoded.Bytes); err != nil {
 		return deadletter.Batch{}, fmt.Errorf("topic %q: %w", topic.Name, err)
 	}
 	if encoded.Uncopied > 0 {
-		sp.warn("dead letters lack their keys and values, "+
-			"which are deleted, damaged or too large for the dead-letter topic", "records", encoded.Uncopied)
+		sp.warn("dead letters lack their keys and values, which their topic has deleted",
+			"records", encoded.Uncopied)
 	}
 	return encoded, nil
 }
@@ -189,7 +191,7 @@ func (s *Server) deadLetterTopic(ctx context.Context, name string) (*served.Topi
 		return topic, target.Check()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: creating the topic %q: %w", kerr.LeaderNotAvailable, name, err)
+		return nil, fmt.Errorf("creating the topic %q: %w", name, err)
 	}
 	return nil, fmt.Errorf("topic %q: %w", name, kerr.LeaderNotAvailable)
 }

@@ -9,11 +9,11 @@ import (
 
 // counters count for all share groups of the broker.
 type counters struct {
-	acquired, expired            atomic.Int64
-	acknowledged                 [len(ackNames)]atomic.Int64
-	loads, failedWrites          atomic.Int64
-	refusedSessions              atomic.Int64
-	deadLetters, lostDeadLetters atomic.Int64
+	acquired, expired              atomic.Int64
+	acknowledged                   [len(ackNames)]atomic.Int64
+	loads, failedWrites            atomic.Int64
+	refusedSessions                atomic.Int64
+	deadLetters, failedDeadLetters atomic.Int64
 }
 
 var ackNames = [...]string{
@@ -67,5 +67,5 @@ func (s *Server) Collect(add obs.Add) {
 	add("kaas_share_locks_expired_total", float64(c.expired.Load()))
 	add("kaas_share_writes_failed_total", float64(c.failedWrites.Load()))
 	add("kaas_share_dead_letters_total", float64(c.deadLetters.Load()), "written")
-	add("kaas_share_dead_letters_total", float64(c.lostDeadLetters.Load()), "failed")
+	add("kaas_share_dead_letters_total", float64(c.failedDeadLetters.Load()), "failed")
 }

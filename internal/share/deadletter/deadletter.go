@@ -2,7 +2,6 @@ package deadletter
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -29,8 +28,6 @@ type Target struct {
 // topic has to agree.
 func (t Target) Check() error {
 	switch {
-	case t.Name == "":
-		return errors.New("the group no longer has errors.deadletterqueue.topic.name")
 	case strings.HasPrefix(t.Name, "__"):
 		return fmt.Errorf("the dead-letter topic %q begins with __; choose another errors.deadletterqueue.topic.name", t.Name)
 	case !strings.HasPrefix(t.Name, t.Prefix):
@@ -61,12 +58,12 @@ type Batch struct {
 	Bytes []byte
 	// Letters are those in the batch, and Rest those that did not fit.
 	Letters, Rest []sharepartition.DeadLetter
-	// Uncopied counts the records whose key and value were wanted, but are gone, unreadable or too large.
+	// Uncopied counts the records whose key and value were wanted, but are deleted.
 	Uncopied int
 }
 
 // Encode makes a batch with one record for each offset, in ascending order, and at least one. maxBytes is
-// the topic's max.message.bytes. It takes over letters.
+// the topic's max.message.bytes. It takes over letters. It fails if the first record is too large.
 func (s *Source) Encode(letters []sharepartition.DeadLetter, maxBytes int, nowMs int64) (Batch, error) {
 	slices.SortFunc(letters, func(a, b sharepartition.DeadLetter) int { return cmp.Compare(a.First, b.First) })
 	originals := cursor{read: s.Read}
@@ -77,17 +74,18 @@ func (s *Source) Encode(letters []sharepartition.DeadLetter, maxBytes int, nowMs
 		letter := out.Rest[0]
 		letter.Last = letter.First
 		headers := s.headers(letter)
-		bare := recordBytes(headers)
+		size := recordBytes(headers)
 		original := originals.at(letter.First)
-		size := bare
 		if original != nil {
 			size += len(original.Key) + len(original.Value)
 		}
-		if batch.HeaderBytes+size > maxBytes {
-			original, size = nil, bare
-		}
 		if builder.Count() > 0 && builder.SizeBytes()+size > min(maxBytes, deadLetterBatchBytes) {
 			break
+		}
+		if batch.HeaderBytes+size > maxBytes {
+			return Batch{}, fmt.Errorf("the dead letter of offset %d needs %d bytes, and its topic takes %d; "+
+				"raise that topic's max.message.bytes, or turn off errors.deadletterqueue.copy.record.enable",
+				letter.First, batch.HeaderBytes+size, maxBytes)
 		}
 		if original != nil {
 			builder.Append(nowMs, original.Key, original.Value, headers...)

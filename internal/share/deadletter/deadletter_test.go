@@ -13,7 +13,6 @@ func TestCheck(t *testing.T) {
 	for target, want := range map[Target]string{
 		{Name: "dlq.a", Prefix: "dlq.", Exists: true, Enabled: true}: "<nil>",
 		{Name: "a", AutoCreate: true}:                                "<nil>",
-		{AutoCreate: true}:                                           "no longer has",
 		{Name: "__consumer_offsets", Exists: true, Enabled: true}:    "begins with __",
 		{Name: "a", Prefix: "dlq.", AutoCreate: true}:                "does not begin with",
 		{Name: "a", Exists: true, AutoCreate: true}:                  "takes no dead letters",
@@ -26,7 +25,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestEncode(t *testing.T) {
-	// Offset 12 is compacted away, 13 is too large, and 15 is beyond the log.
+	// Offset 12 is compacted away, 13 is large, and 15 is beyond the log.
 	builder := batch.Builder{BaseOffset: 10, Compression: batch.Gzip}
 	for _, delta := range []int32{0, 1, 3, 4} {
 		value := fmt.Sprint("v", delta)
@@ -44,8 +43,15 @@ func TestEncode(t *testing.T) {
 	var got, headers []string
 	batches, uncopied, reported := 0, 0, int64(0)
 	for ; len(rest) > 0; batches++ {
-		out, err := source.Encode(rest, 600, 99)
-		if err != nil || len(out.Bytes) > 600 {
+		maxBytes := 600
+		if rest[0].First == 13 {
+			if _, err := source.Encode(rest, maxBytes, 99); !strings.Contains(fmt.Sprint(err), "offset 13 needs") {
+				t.Fatalf("a record that is too large: %v", err)
+			}
+			maxBytes = 2400
+		}
+		out, err := source.Encode(rest, maxBytes, 99)
+		if err != nil || len(out.Bytes) > maxBytes {
 			t.Fatal(len(out.Bytes), err)
 		}
 		rest, uncopied = out.Rest, uncopied+out.Uncopied
@@ -62,7 +68,8 @@ func TestEncode(t *testing.T) {
 		}
 		records.Close()
 	}
-	if got := strings.Join(got, " "); got != "10:k=v0 12:= 13:= 14:k=v4 15:=" || batches != 3 || uncopied != 3 || reported != 5 {
+	records := "10:k=v0 12:= 13:k=" + strings.Repeat("x", 2000) + " 14:k=v4 15:="
+	if got := strings.Join(got, " "); got != records || batches != 3 || uncopied != 2 || reported != 5 {
 		t.Errorf("%s in %d batches, %d uncopied, %d reported", got, batches, uncopied, reported)
 	}
 	const want = "__dlq.errors.topic=t __dlq.errors.partition=7 __dlq.errors.offset=10 __dlq.errors.group=g " +
