@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -30,12 +31,23 @@ func TestCommandConfigChangesResults(t *testing.T) {
 	with("isolation.level=read_committed", earliest).prints(consume+" --read-committed=false", both)
 	with("auto.offset.reset=by_duration:PT1H").prints(consume, both)
 	with(earliest).prints(consume+" --offset 1", "aborted\n")
-	with("group.id=g", earliest, "enable.auto.commit=false").prints(consume, both)
-	with("group.id=g", "auto.offset.reset=none").fails("", consume, "no valid offset for partition 0")
-	with("group.id=g", earliest).prints(consume+" --count 1", "kept\n")
-	with("group.id=g", "auto.offset.reset=none").prints(consume, "aborted\n")
+	const inGroup = consume + " --group g"
+	with("group.id=g", earliest).prints(consume, both)
+	with("group.id=g", earliest).prints(consume+" --grep aborted", "aborted\n")
+	with(earliest, "enable.auto.commit=false").prints(inGroup, both)
+	with(earliest, "enable.auto.commit=false").prints(inGroup+" --grep aborted", "aborted\n")
+	with(earliest).fails("", inGroup+" --grep aborted", "leave out --group")
+	with("auto.offset.reset=none").fails("", inGroup, "no valid offset for partition 0")
+	with(earliest).prints(inGroup+" --count 1", "kept\n")
+	with("auto.offset.reset=none").prints(inGroup, "aborted\n")
 
 	with().ok("", "topics create spread -p 2")
 	with("partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner").ok("a\nb\n", "produce spread --key same")
 	with(earliest).prints("consume spread --exit --partition 1", "b\n")
+
+	// The group has never committed in partition 1, whose record must not be skipped.
+	var read kadm.Offsets
+	read.AddOffset("spread", 0, 1, -1)
+	must(t, kadm.NewClient(b.Client(t)).CommitAllOffsets(ctx, "half", read))
+	with().prints("consume spread --exit --group half", "b\n")
 }

@@ -36,7 +36,8 @@ func commandLineSearch(c commandLine, b *harness.Broker) {
 	}
 	_, said, _ := c.try("", both+"--filter value.m>8")
 	mustContain(c.t, said, "the filter failed on 12 of 12 records")
-	c.ok("", both+"-g finder --grep nothing")
+	c.fails("", both+"-g finder --grep nothing", "leave out --group")
+	c.ok("", both+"-g finder")
 	c.shows("groups describe finder", "finder find-b 1 3 3 0")
 	c.shows("consume __consumer_offsets --from-beginning --exit --contains finder --print key,value", `"topic":"find-b","type":"OffsetCommit"} {"commitTimestamp":`)
 	c.fails("", both+"--grep (", "missing closing")

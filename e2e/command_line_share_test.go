@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +55,22 @@ func TestCommandLineDrainsShareGroups(t *testing.T) {
 		c.ok("", "topics trim gap -p 0 --before-offset 1 --execute")
 		c.prints(drain, "")
 	})
+	if !targetIsKafka() { // Kafka counts every delivery
+		test("unwritten", "a\nb\n", func(c commandLine, drain string) {
+			full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
+			must(c.t, err)
+			defer full.Close()
+			const deliveryLimit = 5
+			for range deliveryLimit + 1 {
+				cmd := c.command("", drain)
+				cmd.Stdout = full
+				if cmd.Run() == nil {
+					c.t.Fatal("a run that could write nothing has succeeded")
+				}
+			}
+			c.prints(drain, "a\nb\n")
+		})
+	}
 	jobs := strings.Repeat(strings.Repeat("x", 4000)+"\n", 100) // more than a pipe holds
 	test("slow", jobs, func(c commandLine, drain string) {
 		cmd := c.command("", drain)

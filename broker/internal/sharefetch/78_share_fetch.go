@@ -9,6 +9,7 @@ import (
 	"kaas/broker/internal/purgatory"
 	"kaas/broker/internal/served"
 	"kaas/codec"
+	"kaas/internal/base/clientname"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
 	"kaas/internal/share/sharepartition"
@@ -113,6 +114,7 @@ func (o *operation) readPartitions(m *kmsg.ShareFetchRequest) sharesession.Reque
 func (o *operation) readLimits(m *kmsg.ShareFetchRequest, copyBytes int) {
 	o.renews = m.IsRenewAck
 	o.wants = sharepartition.Fetch{
+		OnlyCopies:  o.request.Session.ClientSoftwareName == clientname.Commands,
 		Member:      o.key.Member,
 		MaxRecords:  m.MaxRecords,
 		BatchSize:   m.BatchSize,

@@ -151,12 +151,19 @@ func (p *Partition) ReleaseMember(member string) WriteID {
 // propose puts a change of a locked span into the next write.
 func (p *Partition) propose(s *span, state sharestate.DeliveryState) WriteID {
 	s.rejected = state == sharestate.Archiving
-	s.next, s.write, s.dirty, p.dirty = p.granted(s, state), p.nextWrite, true, true
+	s.next = p.endDelivery(s, state)
+	s.write, s.dirty, p.dirty = p.nextWrite, true, true
 	return s.write
 }
 
-// granted applies the delivery limit and the dead-letter setting to the state that a delivery ends with.
-func (p *Partition) granted(s *span, state sharestate.DeliveryState) sharestate.DeliveryState {
+// endDelivery applies the delivery limit and the dead-letter setting to the state that a delivery
+// ends with. It takes back the count of a delivery that does not count.
+func (p *Partition) endDelivery(s *span, state sharestate.DeliveryState) sharestate.DeliveryState {
+	if state == sharestate.Available && s.onlyCopies {
+		s.count--
+		s.onlyCopies = false // a failed write ends the delivery a second time
+		return state
+	}
 	if state == sharestate.Available && s.count >= p.Config.DeliveryCountLimit {
 		state = sharestate.Archiving
 	}
@@ -184,7 +191,7 @@ func (p *Partition) Expire(nowMs int64) (records int64) {
 		case s.deadlineMs > nowMs:
 			p.deadlineMs = min(p.deadlineMs, s.deadlineMs)
 		default:
-			s.unlock(p.granted(s, sharestate.Available))
+			s.unlock(p.endDelivery(s, sharestate.Available))
 			s.dirty, p.dirty = true, true
 			p.deadLetters = p.deadLetters || s.state == sharestate.Archiving
 			records += s.size()

@@ -18,6 +18,9 @@ type LogBatch struct {
 // Fetch is one member's request for records, with the result of a read of the log.
 type Fetch struct {
 	Member string
+	// OnlyCopies is set for a member that no record can make fail. A delivery that it does not
+	// finish says nothing about the record, and does not count towards the delivery limit.
+	OnlyCopies bool
 	// MaxRecords may be exceeded to complete a batch, unless RecordLimit is set.
 	MaxRecords  int32
 	RecordLimit bool
@@ -98,6 +101,7 @@ func (p *Partition) Acquire(dst []sharestate.Batch, f *Fetch, nowMs int64) []sha
 		s.state, s.count = r.State, r.DeliveryCount
 		if r.State == sharestate.Acquired {
 			s.member, s.deadlineMs = f.Member, deadlineMs
+			s.onlyCopies = f.OnlyCopies
 		}
 	})
 	for _, r := range ranges {

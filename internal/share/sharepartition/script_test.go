@@ -13,6 +13,7 @@ import (
 //	log BATCHES                    replace the log; see newOwner
 //	logstart OFFSET                delete the records before it
 //	fetch MEMBER MAX [BATCH_SIZE]  acquire whole batches; limit does so in record_limit mode
+//	                               the member "copier" has OnlyCopies
 //	ack MEMBER RANGE:TYPES...      acknowledge; the types are g, a, l (release), r (reject) and n (renew)
 //	close MEMBER                   end the member's session
 //	send                           start a write
@@ -71,6 +72,27 @@ var scripts = map[string]string{
 		wait 5000 -> 0
 		commit
 		fetch b 500 -> 0-9x2`,
+	"a delivery to a member that only copies does not count": `
+		log 0
+		set deliveries 2
+		fetch copier 1 -> 0x1
+		ack copier 0:l
+		commit
+		restart
+		fetch a 1 -> 0x1
+		ack a 0:l
+		commit
+		fetch copier 1 -> 0x2
+		close copier
+		commit
+		fetch copier 1 -> 0x2
+		wait 1000 -> 1
+		commit
+		restart
+		fetch a 1 -> 0x2
+		ack a 0:l
+		commit
+		start -> 1`,
 	"a type for each offset": `
 		log 0-5
 		fetch a 500 -> 0-5x1
@@ -312,7 +334,10 @@ func (o *owner) run(words []string) string {
 		o.logStart = number(1)
 	case "fetch", "limit":
 		words = append(words, "500")
-		return show(o.fetch(Fetch{Member: words[1], MaxRecords: int32(number(2)), BatchSize: int32(number(3)), RecordLimit: words[0] == "limit"}))
+		return show(o.fetch(Fetch{
+			Member: words[1], OnlyCopies: words[1] == "copier",
+			MaxRecords: int32(number(2)), BatchSize: int32(number(3)), RecordLimit: words[0] == "limit",
+		}))
 	case "ack":
 		return o.ack(words[1], words[2:])
 	case "close":

@@ -24,6 +24,7 @@ type status struct {
 	deadlineMs int64
 	write      WriteID
 	next       sharestate.DeliveryState
+	onlyCopies bool // see Fetch.OnlyCopies
 
 	dirty    bool // belongs into the next write
 	rejected bool // Archiving because of a consumer, and not because of the delivery limit

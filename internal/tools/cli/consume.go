@@ -41,6 +41,8 @@ type Consume struct {
 
 	// ReadCommittedGiven lets ReadCommitted win over isolation.level in --command-config.
 	ReadCommittedGiven bool
+	// JoinsGroupOfFile makes group.id in --command-config the default of Group, as in Kafka's tool.
+	JoinsGroupOfFile bool
 
 	Separator string
 	Raw       bool // no newline after a record
@@ -174,6 +176,9 @@ func (c *consumer) start(ctx context.Context) (err error) {
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
 	if c.Group != "" {
+		if err := c.startUnreadPartitions(ctx); err != nil {
+			return err
+		}
 		options = append(options, c.groupOptions()...)
 	} else {
 		options = append(options, kgo.ConsumePartitions(c.take(c.first)))

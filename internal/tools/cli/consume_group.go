@@ -35,6 +35,22 @@ func (c *consumer) groupOptions() []kgo.Opt {
 	}
 }
 
+// startUnreadPartitions lets a group that reads a topic already begin its other partitions at their
+// start, unless the user has said where. Starting at the end would commit records that nobody has read.
+func (c *consumer) startUnreadPartitions(ctx context.Context) error {
+	if c.Offset != nil || c.Time != nil {
+		return nil
+	}
+	committed, err := c.session.committed(ctx, c.Group)
+	for at := range c.first {
+		_, hasOffset := committed[at.topic][at.partition]
+		if !hasOffset && len(committed[at.topic]) > 0 {
+			c.first[at] = c.starts[at]
+		}
+	}
+	return err
+}
+
 // startAtCommitted treats an offset beyond the end, such as after a restore, like none.
 func (c *consumer) startAtCommitted(ctx context.Context, fetched map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)

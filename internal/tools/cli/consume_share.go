@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/clientname"
 	"kaas/internal/base/pace"
 	"kaas/internal/service/coordretry"
 )
@@ -65,11 +66,12 @@ func (c *shareConsumer) start(ctx context.Context) error {
 	if c.ends, err = s.listPlaces(ctx, s.admin.ListEndOffsets, c.Topics...); err != nil {
 		return err
 	}
-	// Each delivery counts towards a record's limit, so only a poll fetches. franz-go may start one
-	// more fetch as the poll returns; those records are released if they are not printed.
+	// Only a poll fetches, so that few records are locked. franz-go may start one more fetch as the
+	// poll returns; those records are released if they are not printed. kaas knows the software's
+	// name, and does not count such a delivery towards the limit. Apache Kafka counts it.
 	c.client, err = s.newClient(append(file.Options, kgo.ShareGroup(c.ShareGroup), kgo.ConsumeTopics(c.Topics...), kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.ShareMaxRecordsStrict(), kgo.ShareMaxRecords(int32(min(cmp.Or(c.Count, clientShareRecords), clientShareRecords))),
-		kgo.WithHooks(&c.fetches),
+		kgo.WithHooks(&c.fetches), kgo.SoftwareNameAndVersion(clientname.Commands, "1"),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
 				c.ackErr.CompareAndSwap(nil, &err)

@@ -25,10 +25,15 @@ func (c *consumer) applyConsumerKeys(ctx context.Context) ([]kgo.Opt, error) {
 	if c.noCommit = file.NoCommit; !c.ReadCommittedGiven {
 		c.ReadCommitted = c.ReadCommitted || file.ReadCommitted
 	}
-	if len(c.Partitions) == 0 {
+	if c.JoinsGroupOfFile && len(c.Partitions) == 0 {
 		c.Group = cmp.Or(c.Group, file.Group)
-	} else if file.Group != "" {
-		s.notice("group.id is ignored with --partition")
+	}
+	if c.Group == "" && file.Group != "" {
+		s.notice("group.id is ignored; only --group joins a group and commits its offsets")
+	}
+	if c.Group != "" && c.matcher != nil && !c.noCommit {
+		return nil, errors.New("a search would commit the records of a group that it does not print; " +
+			"leave out --group, or add -X enable.auto.commit=false")
 	}
 	switch {
 	case c.Offset != nil || c.Time != nil:

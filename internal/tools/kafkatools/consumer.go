@@ -88,6 +88,8 @@ func (c *call) consumeOptions() (cli.Consume, error) {
 		Count:        int64(c.numbers["max-messages"]),
 		NoDecode:     true,
 		Unordered:    true,
+
+		JoinsGroupOfFile: true,
 	}
 	if timeoutMs := c.numbers["timeout-ms"]; c.has("timeout-ms") && timeoutMs >= 0 {
 		// Only a negative one means no limit to Kafka's consumer.
