@@ -52,6 +52,7 @@ const (
 	secondRelease = "90e5285"
 	thirdRelease  = "e7d57c8c"
 	fourthRelease = "ca74473b"
+	fifthRelease  = "a77b2171"
 )
 
 // laterReleases are those with a trash, backups and cluster mode.
