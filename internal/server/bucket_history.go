@@ -20,13 +20,7 @@ const bucketMoveTimeout = 30 * time.Second
 
 // bucketPlace is the volume's record of its claims. The log store is open.
 func (s *Server) bucketPlace() bucket.Place {
-	var home string
-	if s.incarnation != nil {
-		home = s.incarnation.pool.Home().Path
-	} else {
-		home = s.store.Known().Home()
-	}
-	return bucket.PlaceAt(vfs.OS, home, s.store.ClusterID())
+	return bucket.PlaceAt(vfs.OS, s.home(), s.store.ClusterID())
 }
 
 // compareWithBucket stops a start on a volume that is older than the bucket, or with tiering on a

@@ -145,6 +145,10 @@ func (m *clusterMode) openPool(ctx context.Context, s *Server, i *incarnation) (
 	s.health.Ready("volumes")
 	s.onStop("the volumes", bounded(limits.StopStepTimeout, i.pool.Close))
 	i.log = i.pool.Log()
+	// The volume may have been mounted since the early check.
+	if _, err := s.acceptedSettings(i.pool.Home().Path); err != nil {
+		return false, err
+	}
 	// This comes before the Lease is written, which would confirm the volume for the next start.
 	place := bucket.PlaceAt(vfs.OS, i.pool.Home().Path, i.pool.ClusterID())
 	doubt, err := s.compareWithBucket(ctx, place, expected.ID == place.ClusterID)
@@ -152,7 +156,7 @@ func (m *clusterMode) openPool(ctx context.Context, s *Server, i *incarnation) (
 		err = doubt
 	}
 	if errors.Is(err, bucket.ErrOtherCopy) {
-		err = fmt.Errorf("%w. To run that in a broker's pod, first start once without object.storage.url", err)
+		err = fmt.Errorf("%w. To run that in a broker's pod, first start once with an empty object.storage.url", err)
 	}
 	return unverified, err
 }

@@ -166,7 +166,7 @@ func (c *cluster) readResources(ctx context.Context, m *manifest) error {
 		}
 		m.Files = append(m.Files, file{filepath.Join(layout.TrashName, e.FileName()), 0o644, content})
 	}
-	return nil
+	return readSettings(c.home(), &m.Files)
 }
 
 // updateManifests reads the caches only if they or the topics have changed, because YAML is slow to write.

@@ -283,6 +283,7 @@ func (r *restorer) logDirOf(p *bucket.Partition) int { return p.LogDir % len(r.L
 // writeHome writes what belongs to no partition.
 func (r *restorer) writeHome() error {
 	home, files := r.LogDirs[0], r.from.homeFiles()
+	r.adjustSettings(files)
 	// Kubernetes accepts the volume in place of one that has not served since.
 	nowMs := time.Now().UnixMilli()
 	note := restorenote.Note{RestoredMs: nowMs, CutMs: r.from.Time.UnixMilli()}

@@ -200,6 +200,9 @@ func (s *standalone) readResources(_ context.Context, m *manifest) error {
 			return err
 		}
 	}
+	if err := readSettings(home, &m.Files); err != nil {
+		return err
+	}
 	ids, err := vfs.ReadFile(vfs.OS, filepath.Join(home, checkpoint.ProducerIDsName), limits.StoreFileBytes)
 	var version int
 	_, _ = fmt.Sscan(string(ids), &version, &m.NextProducerID) // without it, the restore goes by the time
