@@ -53,6 +53,9 @@ func TestImportKafka(t *testing.T) {
 		_, refusal, _ := try(t, nil, kaas, "broker", "--override", "log.dirs="+data, "--override", "http.address=", "--override", "listeners=PLAINTEXT://"+secure)
 		mustContain(t, refusal, "kaas import kafka")
 		mustContain(t, run(t, nil, kaas, append([]string{"import", "kafka", data}, flags...)...), `KafkaTopic "Orders"`, "Start kaas with node.id=1")
+		_, refusal, _ = try(t, nil, kaas, "broker", "--override", "log.dirs="+data, "--override", "http.address=",
+			"--override", "listeners=PLAINTEXT://"+secure)
+		mustContain(t, refusal, "authorizer.class.name=")
 		b := startOne(t, directory, false, nil, settings(secure)...)
 		awaitRetentionPass(t, b)
 		mustAgree(t, "what clients see", [2]string{before, clientView(t, b)})
@@ -82,7 +85,7 @@ func TestImportKafka(t *testing.T) {
 
 	// The way back of docs/import.md.
 	run(t, nil, kaas, "import", "kafka", kafka.LogDir)
-	run(t, nil, "sh", "-ec", `cd "$0"; rm -rf resources kaas-producer-ids kaas-log-directories; rm __cluster_metadata-0; mv kaas-kafka-metadata __cluster_metadata-0`, kafka.LogDir)
+	run(t, nil, "sh", "-ec", `cd "$0"; rm -rf resources kaas-producer-ids kaas-settings kaas-log-directories; rm __cluster_metadata-0; mv kaas-kafka-metadata __cluster_metadata-0`, kafka.LogDir)
 	kafka.Start()
 	mustAgree(t, "Kafka after the way back", [2]string{before, clientView(t, kafka)})
 

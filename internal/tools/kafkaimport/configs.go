@@ -199,7 +199,8 @@ func (p *plan) topicValues(name string, wasCompacted bool) (map[string]string, e
 			return nil, fmt.Errorf("topic %s was compacted and has no cleanup.policy of its own, so Kafka's log.cleanup.policy matters; repeat with --config server.properties", name)
 		}
 		if effective.RetentionMs >= 0 || effective.RetentionBytes >= 0 {
-			p.warn("topic %s has a retention and no cleanup.policy: its records expire, also if Kafka's log.cleanup.policy was compact", name)
+			return nil, fmt.Errorf("topic %s has a retention and no cleanup.policy of its own, so Kafka's "+
+				"log.cleanup.policy decides whether its records expire; repeat with --config server.properties", name)
 		}
 	}
 	return values, nil

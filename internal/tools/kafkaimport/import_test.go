@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/base/settingsfile"
+	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
@@ -41,7 +43,7 @@ func outcome(t *testing.T, properties string, dirs ...string) string {
 
 func TestRecords(t *testing.T) {
 	begin, end, abort := record(23, 0), record(24, 0), record(25, 0)
-	keep := topicConfig("retention.ms", "5")
+	keep := topicConfig("flush.ms", "5")
 	keys := strings.Repeat("k", 32)
 	quota := func(remove int8) []byte {
 		return record(14, 0, []byte{2}, "client-id", nil, nil, "consumer_byte_rate", 1e7, remove)
@@ -53,11 +55,11 @@ func TestRecords(t *testing.T) {
 		want       []string
 	}{
 		"plain":               {nil, "", []string{`KafkaTopic "orders" id=` + ordersID.String() + " partitions=1", `log.retention.ms="-1"`}},
-		"committed":           {records{begin, keep, end}, "", []string{` retention.ms="5"`}},
-		"aborted":             {records{begin, keep, abort}, "", []string{"accepted", `!retention.ms="5"`}},
+		"committed":           {records{begin, keep, end}, "", []string{` flush.ms="5"`}},
+		"aborted":             {records{begin, keep, abort}, "", []string{"accepted", `!flush.ms="5"`}},
 		"uncommitted":         {records{begin, record(9, 0, ordersID)}, "", []string{`KafkaTopic "orders"`, "not committed"}},
 		"end alone":           {records{end}, "", []string{"refused", "out of order"}},
-		"removed key":         {records{keep, topicConfig("retention.ms", nil)}, "", []string{"accepted", `!retention.ms="5"`}},
+		"removed key":         {records{keep, topicConfig("flush.ms", nil)}, "", []string{"accepted", `!flush.ms="5"`}},
 		"removed topic":       {records{record(9, 0, ordersID)}, "", []string{"!KafkaTopic", "orders-0 belongs to no topic"}},
 		"recreated topic":     {records{keep, record(9, 0, ordersID), record(2, 0, "orders", otherID), record(3, 2, 0, otherID, []int32{7})}, "", []string{otherID.String(), `!"5"`}},
 		"topic twice":         {records{record(2, 0, "orders", otherID), record(3, 0, 0, otherID, []int32{7})}, "", []string{"refused", "damaged"}},
@@ -76,6 +78,8 @@ func TestRecords(t *testing.T) {
 		"unknown key":         {records{topicConfig("no.such.key", "1")}, "", []string{"accepted", `"no.such.key" is left out`}},
 		"unusable retention":  {records{topicConfig("retention.ms", "long")}, "", []string{"refused", "retention.ms"}},
 		"static retention":    {nil, "log.retention.hours=1000\nlog.cleanup.policy=compact", []string{`log.retention.ms="3600000000"`, `log.cleanup.policy="compact"`}},
+		"unknown policy":      {records{topicConfig("retention.ms", "5")}, "", []string{"refused", "log.cleanup.policy", "--config"}},
+		"known policy":        {records{topicConfig("retention.ms", "5")}, "node.id=7", []string{"accepted", ` retention.ms="5"`}},
 		"default retention":   {nil, "node.id=7", []string{"accepted", "!KafkaBrokerConfig"}},
 		"dynamic retention":   {records{record(4, 0, int8(4), "", "log.retention.ms", "9")}, "log.retention.hours=1", []string{`log.retention.ms="9"`}},
 		"other node's file":   {nil, "node.id=8", []string{"refused", "node.id 8"}},
@@ -100,16 +104,16 @@ func TestRecords(t *testing.T) {
 
 func TestFiles(t *testing.T) {
 	log := batches(t, 0, basics()...)
-	next := batches(t, 4, topicConfig("retention.ms", "5"))
+	next := batches(t, 4, topicConfig("flush.ms", "5"))
 	whole := batches(t, 0, append(basics(), nil)...)
 	type files = map[string][]byte // nil removes one
 	for name, c := range map[string]struct {
 		files files
 		want  []string
 	}{
-		"two segments":        {files{segment(4): next}, []string{`retention.ms="5"`}},
-		"snapshot in segment": {files{snapshot(4): whole, segment(0): slices.Concat(log, next)}, []string{`retention.ms="5"`}},
-		"snapshot alone":      {files{snapshot(2): []byte("old"), snapshot(4): whole, snapshot(9) + ".part": {1}, segment(0): nil, segment(4): next}, []string{`retention.ms="5"`}},
+		"two segments":        {files{segment(4): next}, []string{`flush.ms="5"`}},
+		"snapshot in segment": {files{snapshot(4): whole, segment(0): slices.Concat(log, next)}, []string{`flush.ms="5"`}},
+		"snapshot alone":      {files{snapshot(2): []byte("old"), snapshot(4): whole, snapshot(9) + ".part": {1}, segment(0): nil, segment(4): next}, []string{`flush.ms="5"`}},
 		"unfinished snapshot": {files{snapshot(4): log}, []string{"refused", "incomplete"}},
 		"lost snapshot":       {files{segment(0): nil, segment(4): next}, []string{"refused", "offset 0 is missing"}},
 		"lost segment":        {files{segment(6): {}}, []string{"refused", "ends at offset 4"}},
@@ -163,6 +167,17 @@ func TestRunningBrokerIsRefused(t *testing.T) {
 	has(t, outcome(t, "", dir), "refused", "a broker is running")
 	must(t, lock.Unlock())
 	has(t, outcome(t, "", dir), "accepted")
+}
+
+func TestACLsRecordTheAuthorizer(t *testing.T) {
+	dir := kafkaDir(t, acl(2, "User:a", "*", 3))
+	_, err := Run(Options{Dirs: []string{dir}})
+	must(t, err)
+	record, err := settingsfile.Read(uncached.At(vfs.OS, dir), dir)
+	must(t, err)
+	if record["authorizer.class.name"] != standardAuthorizer {
+		t.Errorf("the import has recorded %v", record)
+	}
 }
 
 func TestSeveralDirectories(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"kaas/internal/base/settingsfile"
 	"kaas/internal/base/vfs"
 	"kaas/kube/filestore"
 	"kaas/logstore/checkpoint"
@@ -22,6 +23,8 @@ const (
 	stagingName = "kaas-import.tmp"
 	// markerName in resources/ says that an import wrote the directory.
 	markerName = ".imported-from-kafka"
+
+	standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 )
 
 type manifest struct {
@@ -60,7 +63,7 @@ func (p *plan) steps() []func() error {
 	if p.node.imported {
 		return finish
 	}
-	return append([]func() error{p.stage, p.writeProducerIDs, p.publish}, finish...)
+	return append([]func() error{p.stage, p.writeProducerIDs, p.recordSettings, p.publish}, finish...)
 }
 
 func (p *plan) stage() error {
@@ -92,6 +95,20 @@ func (p *plan) writeProducerIDs() error {
 		return err
 	}
 	return ids.StartAbove(p.image.NextProducerID - 1)
+}
+
+// recordSettings makes the broker refuse a start that lacks Kafka's authorizer or its retention of
+// offsets. Neither can be a dynamic setting, as the retention of records is.
+func (p *plan) recordSettings() error {
+	record := settingsfile.Record{
+		"authorizer.class.name":     p.config.AuthorizerClassName,
+		"offsets.retention.minutes": fmt.Sprint(p.config.OffsetsRetentionMinutes),
+	}
+	if !p.hasConfig && len(p.image.ACLs) > 0 {
+		record["authorizer.class.name"] = standardAuthorizer
+	}
+	home := p.node.home.path
+	return vfs.WriteFileAtomic(vfs.OS, filepath.Join(home, settingsfile.Name), home, record.Encode())
 }
 
 func (p *plan) publish() error { return p.node.home.rename(stagingName, layout.ResourcesName) }
@@ -135,7 +152,7 @@ func (p *plan) blockKafka() error {
 
 func (p *plan) keepOwner() error {
 	for _, dir := range p.node.dirs {
-		for _, name := range []string{layout.LockName, checkpoint.ProducerIDsName, layout.KnownDirsName} {
+		for _, name := range []string{layout.LockName, checkpoint.ProducerIDsName, layout.KnownDirsName, settingsfile.Name} {
 			if err := dir.own(filepath.Join(dir.path, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
