@@ -16,6 +16,7 @@ import (
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/logstore/layout"
+	"kaas/meta/config"
 )
 
 // outcome is what a dry run says. It fails the test if that changes a file, or if a refusal does.
@@ -175,7 +176,7 @@ func TestACLsRecordTheAuthorizer(t *testing.T) {
 	must(t, err)
 	record, err := settingsfile.Read(uncached.At(vfs.OS, dir), dir)
 	must(t, err)
-	if record["authorizer.class.name"] != standardAuthorizer {
+	if record["authorizer.class.name"] != config.StandardAuthorizer {
 		t.Errorf("the import has recorded %v", record)
 	}
 }

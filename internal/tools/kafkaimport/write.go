@@ -16,6 +16,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/meta"
+	"kaas/meta/config"
 )
 
 const (
@@ -23,8 +24,6 @@ const (
 	stagingName = "kaas-import.tmp"
 	// markerName in resources/ says that an import wrote the directory.
 	markerName = ".imported-from-kafka"
-
-	standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 )
 
 type manifest struct {
@@ -105,7 +104,7 @@ func (p *plan) recordSettings() error {
 		"offsets.retention.minutes": fmt.Sprint(p.config.OffsetsRetentionMinutes),
 	}
 	if !p.hasConfig && len(p.image.ACLs) > 0 {
-		record["authorizer.class.name"] = standardAuthorizer
+		record["authorizer.class.name"] = config.StandardAuthorizer
 	}
 	home := p.node.home.path
 	return vfs.WriteFileAtomic(vfs.OS, filepath.Join(home, settingsfile.Name), home, record.Encode())
