@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -151,8 +150,11 @@ func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatu
 		inForce.TopicID = newID
 	} else if isNew {
 		inForce.TopicID = r.mint(name)
-		if fixedCount && r.options.ExistingPartitions != nil { // the next pass refuses a spec that differs
-			inForce.PartitionCount = cmp.Or(r.options.ExistingPartitions(name, inForce.TopicID), count)
+		if r.options.ExistingPartitions != nil { // the next pass refuses a spec that differs
+			onDisk := r.options.ExistingPartitions(name, inForce.TopicID)
+			if onDisk > count || onDisk > 0 && fixedCount {
+				inForce.PartitionCount = onDisk
+			}
 		}
 	}
 	return inForce, nil
@@ -177,7 +179,7 @@ func (r *Reconciler) mint(name string) meta.UUID {
 	return id
 }
 
-// removed reports whether the topic's manifest went away. Its data comes back only with its id.
+// removed reports whether the topic's manifest went away. The store decides who gets its data.
 func (r *Reconciler) removed(id meta.UUID) bool {
 	history, ok := r.options.Store.(meta.RemovalHistory)
 	return ok && history.TopicRemoved(id)

@@ -62,6 +62,11 @@ func (s *Store) Absent(topic string, topicID [16]byte, partitions int32) (absent
 }
 
 func (s *Store) locate(key checkpoint.Key, topicID [16]byte) (dirs []string, err error) {
+	done, err := s.exclusive(key) // while it is renamed, a partition is neither open nor set aside
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	if p := s.Get(key.Topic, key.Partition); p != nil && p.log.TopicID == topicID {
 		dirs = append(dirs, p.Dir())
 	}

@@ -77,6 +77,7 @@ func (m *standaloneMode) openResources(_ context.Context, s *Server) (_ resource
 		// A user has only 128 inotify instances by default, and tests run many brokers at once.
 		NoNotify:   m.config.Ephemeral,
 		Restorable: func(topic string, id meta.UUID) bool { return bin.Restorable(topic, id, time.Now()) },
+		Records:    topicRecords{s.store, bin},
 	})
 	if err != nil {
 		return resourceSetup{}, err

@@ -58,6 +58,9 @@ func (s *Server) existingPartitions(topic string, id meta.UUID) (count int32) {
 	if !s.store.Known().Complete() {
 		return 0
 	}
+	if !meta.IsInternalTopicName(topic) { // there may be thousands, and All is expensive
+		return leadingPartitions(s.store, topic, id)
+	}
 	for _, p := range s.store.All() {
 		if p.Topic() == topic && p.TopicID() == id {
 			count = max(count, p.ID()+1)

@@ -151,6 +151,16 @@ func TestShareStateStaysInTheTrashUntilThePurge(t *testing.T) {
 	})
 }
 
+func TestReturningManifestGetsItsShareState(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, t.TempDir(), quickShareGroups...)
+	id := c.fillJobs()
+	c.moveToTrash("jobs")
+	c.writeFile("jobs.yaml", topicText("jobs", "jobs", ""))
+	c.awaitTopic("jobs", id, 5)
+	c.mustWork(1, 4, 5)
+}
+
 func TestUndoBringsShareStateBack(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *subject) {
 		id := s.fillJobs()

@@ -31,6 +31,8 @@ type Options struct {
 	// Restorable reports whether the records of a topic whose file was removed still exist. Only then a
 	// manifest with its status gets the id back. nil means never.
 	Restorable func(topic string, id meta.UUID) bool
+	// Records lets a manifest without that status find the records by name. It may be nil.
+	Records Records
 	// Memory makes new manifests wait while there is no memory for them. nil loads all.
 	Memory *Memory
 	// NoNotify leaves file notifications out (tests and odd volumes).

@@ -98,7 +98,7 @@ func (s *Store) isRetired(topic *meta.KafkaTopic) bool {
 	}
 	// A topic that has taken the name keeps it. A resource that the journal knows was restored before this start.
 	nameTaken := s.claims[claimOf(topic)] > 0 && s.journal.entries[keyOf(topic)] == nil
-	return nameTaken || s.options.Restorable == nil || !s.options.Restorable(topic.ClaimedName(), topic.Status.TopicID)
+	return nameTaken || !s.restorable(topic.ClaimedName(), topic.Status.TopicID)
 }
 
 // TopicRemoved implements meta.RemovalHistory.

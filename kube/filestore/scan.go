@@ -448,6 +448,8 @@ func (s *Store) settle(now time.Time) time.Duration {
 	s.applyChanged(owners)
 	s.room = nil
 	s.reportWaiting()
+	removed := map[meta.UUID]meta.KafkaTopicStatus{}
+	defer s.returnTopics(removed)
 	var wait time.Duration
 	for _, key := range s.withoutFile(owners) {
 		place := s.places[key]
@@ -467,6 +469,9 @@ func (s *Store) settle(now time.Time) time.Duration {
 		}
 		if left <= 0 {
 			s.logger.Info("a resource's file was removed, so the resource is deleted", "resource", key.String(), "file", place.path)
+			if topic, ok := s.current(key).(*meta.KafkaTopic); ok {
+				removed[topic.Status.TopicID] = topic.Copy().Status
+			}
 			s.unpublish(key, fileRemoved)
 			continue
 		}
@@ -505,7 +510,7 @@ func (s *Store) applyChanged(owners map[resourceKey]string) {
 	for _, key := range changed {
 		path, place := owners[key], s.places[key]
 		if place == nil {
-			place = &placement{}
+			place = &placement{fromFile: true}
 			if entry := s.journal.entries[key]; entry != nil && entry.LostSince.IsZero() {
 				place.keys = entry.Keys
 			}
@@ -522,6 +527,7 @@ func (s *Store) applyChanged(owners map[resourceKey]string) {
 		place.applied = s.toApply(key, path)
 	}
 	s.newcomers = newcomers{}
+	s.declareManifests()
 	s.restoreStatus(lackStatus)
 }
 
@@ -635,6 +641,9 @@ func (s *Store) adopt(object meta.Object) {
 		if !entry.FirstSeen.IsZero() {
 			metadata.CreationTimestamp = entry.FirstSeen
 		}
+	}
+	if topic, ok := object.(*meta.KafkaTopic); ok {
+		s.correctStatus(topic)
 	}
 	if metadata.CreationTimestamp.IsZero() {
 		metadata.CreationTimestamp = s.creationTime()

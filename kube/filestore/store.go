@@ -190,6 +190,7 @@ type placement struct {
 	path         string
 	missingSince time.Time // zero: it is there
 	kept         error     // why it stays although its file is gone
+	fromFile     bool      // it was found in a file, not created by a request
 	applied      applied
 	keys         *userKeys // of a user whose file is read-only
 }

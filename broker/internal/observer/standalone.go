@@ -50,7 +50,7 @@ func newStandalone(o *Observer) *standalone {
 }
 
 func (*standalone) start(alone *meta.Image) *meta.Image       { return alone }
-func (*standalone) stop()                                     {}
+func (s *standalone) stop()                                   { s.flushTrash() }
 func (*standalone) withBrokers(image *meta.Image) *meta.Image { return image }
 func (*standalone) keyOf(resource *meta.KafkaTopic) string    { return resource.Metadata.Name }
 func (*standalone) mayClean(*meta.KafkaTopic) bool            { return true }

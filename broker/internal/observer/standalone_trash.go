@@ -54,6 +54,42 @@ func (s *standalone) beforePublish(c *change) {
 		}
 	}
 	s.finishRestores(c.view.Topic)
+	s.supersede(c.view.Topic)
+}
+
+// supersede durably marks the entries whose names other topics have, before clients can delete those.
+func (s *standalone) supersede(topic func(name string) *served.Topic) {
+	holder := func(name string) meta.UUID {
+		if t := topic(name); t != nil {
+			return t.ID
+		}
+		return meta.ZeroUUID
+	}
+	superseded := s.bin.Supersede(holder)
+	for _, entry := range superseded {
+		if entry.SetAside && s.loaded {
+			s.moveOffsetsToEntry(entry)
+		}
+	}
+	if len(superseded) > 0 {
+		s.flushTrash()
+	}
+}
+
+// moveOffsetsToEntry takes the offsets of a topic that a start has set aside from the coordinators.
+// Groups would otherwise use them for the next topic of that name, and skip its records.
+func (s *standalone) moveOffsetsToEntry(entry *trash.Entry) {
+	id := entry.ID()
+	offsets, complete := s.saveOffsets(map[meta.UUID]string{id: entry.Name()})
+	err := s.bin.Put(entry.WithOffsets(append(offsets[id], s.trashedOffsets(id)...)))
+	s.warnOfRetry("a trash entry cannot be written", err)
+	if complete && err == nil {
+		s.Listener.TopicRemoved(entry.Name(), id)
+	}
+}
+
+func (s *standalone) flushTrash() {
+	s.warnOfRetry("the trash directory cannot be written", s.bin.Flush())
 }
 
 // retire does steps 2 and 3, and deletes the topics that do not go into the trash.
@@ -104,7 +140,7 @@ func (s *standalone) writeTrashEntries(removed []removedTopic) {
 		}
 		t.keepOffsets = !complete || err != nil
 		s.Logger.Warn("a topic has moved to the trash; "+
-			"its manifest with the status, or kaas trash restore, brings it back",
+			"its manifest, or kaas trash restore, brings it back",
 			"topic", t.Name, "topicId", t.ID.String(), "bytes", entry.SizeBytes,
 			"retentionMs", s.Config.TopicTrashRetentionMs)
 	}
@@ -260,6 +296,7 @@ func (s *standalone) trashedOffsets(id meta.UUID) []meta.CommittedOffset {
 // It runs every limits.TrashPoll while the trash has entries, or may get one from the bucket.
 func (s *standalone) pollTrash(ctx context.Context) {
 	s.finishRestores(s.Catalog.Topic)
+	s.supersede(s.Catalog.Topic)
 	s.setAsideDrained()
 	store := binStore{s.bin, s}
 	s.warnOfRetry("requests of kaas trash cannot be read or answered", s.keeper.AnswerRequests(ctx, store))
@@ -267,7 +304,8 @@ func (s *standalone) pollTrash(ctx context.Context) {
 		return
 	}
 	s.warnOfRetry("a trash entry cannot be purged", s.keeper.Expire(store))
-	s.warnOfRetry("the trash directory cannot be written", errors.Join(s.keeper.PublishRetention(), s.bin.Flush()))
+	s.warnOfRetry("the trash directory cannot be written", s.keeper.PublishRetention())
+	s.flushTrash()
 }
 
 // warnOfRetry logs the error, if any, of a step that the next poll repeats.
@@ -332,6 +370,9 @@ func (b binStore) Purge(item trash.Item, done func()) error {
 		return trash.ErrReserved
 	}
 	err := b.Bin.Purge(item.ID, s.Clock(), func() (err error) {
+		if s.Catalog.Topic(item.Name) == nil { // a topic that was set aside has left its offsets behind
+			s.Listener.TopicRemoved(item.Name, item.ID)
+		}
 		s.Listener.TopicDestroyed(item.ID)
 		for partition := range item.Partitions {
 			err = errors.Join(err, s.Store.Purge(item.Name, item.ID, partition))

@@ -99,6 +99,9 @@ func (*standalone) errUnclaimed(topic string) error {
 }
 
 func (s *standalone) checkSetAside(topic string) error {
+	if s.trashedLog(topic, 0) != nil { // clients see it go before its entry exists
+		return fmt.Errorf("topic %s is moving to the trash; put its manifest back, or create the topic explicitly", topic)
+	}
 	if path := s.Store.AsidePath(topic); path != "" {
 		return fmt.Errorf("data of topic %s is set aside in %s; "+
 			"put its manifest back, remove those directories, or create the topic explicitly", topic, path)

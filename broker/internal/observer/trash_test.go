@@ -48,6 +48,22 @@ func TestOldestTrashGoesWhenSpaceIsShort(t *testing.T) {
 	}
 }
 
+// Clients see a topic go before its offsets are saved and its entry is written.
+func TestNoAutomaticCreationOnTheWayToTheTrash(t *testing.T) {
+	t.Parallel()
+	o := takeOverObserver(startHarness(t, newMemoryResources()))
+	topic := readyTopic("ledger", 1, 1, nil)
+	change := o.beginChange()
+	change.set(topic)
+	change.publish()
+	change = o.beginChange()
+	change.remove(topic)
+	o.beforePublish(change)
+	if o.CheckCreation("ledger", true) == nil {
+		t.Error("a producer may take the name")
+	}
+}
+
 func TestInvalidConfigurationGetsNoCleanup(t *testing.T) {
 	t.Parallel()
 	resources := newMemoryResources()

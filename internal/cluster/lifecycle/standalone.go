@@ -37,7 +37,7 @@ func (m *Manager) ImportTrash(ctx context.Context) error {
 		}
 		add(e.ID(), func(c *assignment.Change, t *assignment.Topic) bool {
 			t.Phase = assignment.Trashed
-			t.Removal = &assignment.Removal{Version: c.Version, At: e.RemovedAt, Manifest: manifest, Keep: e.SetAside, Unsaved: shards, Undropped: shards}
+			t.Removal = &assignment.Removal{Version: c.Version, At: e.RemovedAt, Manifest: manifest, Keep: e.Item().Keep, Unsaved: shards, Undropped: shards}
 			if len(t.Partitions) > 0 {
 				t.Removal.SizeBytes = map[assignment.IncarnationID]int64{t.Partitions[0].Holder: e.SizeBytes}
 			}

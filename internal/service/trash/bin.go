@@ -24,20 +24,25 @@ type Logs interface {
 // Bin is the trash of a running standalone broker, which holds the lock of the log directory. Its methods
 // are safe for concurrent use, but those that write (Put, Flush, Remove, Purge) must not overlap.
 type Bin struct {
-	dir  Dir
-	logs Logs
+	dir    Dir
+	logs   Logs
+	logger *slog.Logger
 	// unreadable has the entries that Rescan does not read again.
 	unreadable map[meta.UUID]bool
 
 	mu sync.Mutex
 	// +checklocks:mu
 	items map[meta.UUID]*item
+	// +checklocks:mu
+	byName map[string][]meta.UUID
 }
 
 type item struct {
 	entry *Entry // immutable; it has its offsets only while it is not written
 	// unwritten is set while the entry is in memory only, for example on a full disk.
-	unwritten     bool
+	unwritten bool
+	// amended is set while the entry has marks that its file lacks.
+	amended       bool
 	purging       bool
 	restoring     bool
 	reservedUntil time.Time
@@ -47,7 +52,10 @@ type item struct {
 func Open(logs Logs, logger *slog.Logger) *Bin {
 	var dir Dir
 	dir.FS, dir.Path = logs.TrashDir()
-	items := map[meta.UUID]*item{}
+	b := &Bin{
+		dir: dir, logs: logs, logger: logger, unreadable: map[meta.UUID]bool{},
+		items: map[meta.UUID]*item{}, byName: map[string][]meta.UUID{},
+	}
 	for _, suffix := range []string{entrySuffix, purgingSuffix} {
 		entries, err := dir.list(suffix)
 		if err != nil {
@@ -55,10 +63,33 @@ func Open(logs Logs, logger *slog.Logger) *Bin {
 		}
 		for _, e := range entries {
 			e.Offsets = nil
-			items[e.ID()] = &item{entry: e, purging: suffix == purgingSuffix}
+			b.set(&item{entry: e, purging: suffix == purgingSuffix})
 		}
 	}
-	return &Bin{dir: dir, logs: logs, unreadable: map[meta.UUID]bool{}, items: items}
+	return b
+}
+
+// set adds or replaces an item.
+func (b *Bin) set(it *item) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	id, name := it.entry.ID(), it.entry.Name()
+	b.forget(id)
+	b.items[id], b.byName[name] = it, append(b.byName[name], id)
+}
+
+// +checklocks:b.mu
+func (b *Bin) forget(id meta.UUID) {
+	it := b.items[id]
+	if it == nil {
+		return
+	}
+	delete(b.items, id)
+	name := it.entry.Name()
+	b.byName[name] = slices.DeleteFunc(b.byName[name], func(other meta.UUID) bool { return other == id })
+	if len(b.byName[name]) == 0 {
+		delete(b.byName, name)
+	}
 }
 
 // Rescan takes in the entries that `kaas restore --topic` has written since, and reports whether there are any.
@@ -76,22 +107,18 @@ func (b *Bin) Rescan() (found bool, err error) {
 			continue
 		}
 		e.Offsets, found = nil, true
-		b.mu.Lock()
-		b.items[id] = &item{entry: e}
-		b.mu.Unlock()
+		b.set(&item{entry: e})
 	}
 	return found, err
 }
 
 // Put adds an entry. After an error the entry is in memory only, until a Flush succeeds.
 func (b *Bin) Put(e *Entry) error {
-	b.mu.Lock()
-	b.items[e.ID()] = &item{entry: e, unwritten: true}
-	b.mu.Unlock()
+	b.set(&item{entry: e, unwritten: true})
 	return b.flush(e.ID())
 }
 
-// Flush writes the entries that are in memory only.
+// Flush writes the entries and marks that are in memory only.
 func (b *Bin) Flush() (err error) {
 	for _, it := range slices.Collect(b.Items()) {
 		err = errors.Join(err, b.flush(it.ID))
@@ -101,17 +128,31 @@ func (b *Bin) Flush() (err error) {
 
 func (b *Bin) flush(id meta.UUID) error {
 	it := b.item(id)
-	if !it.unwritten || it.purging {
+	if !it.unwritten && !it.amended || it.purging {
 		return nil
 	}
-	if err := b.dir.Write(it.entry); err != nil {
+	entry := *it.entry
+	if !it.unwritten {
+		stored, err := b.dir.read(id, entrySuffix)
+		if err != nil {
+			return err
+		}
+		entry.Offsets = stored.Offsets
+		if entry.Declared && entry.Superseded && !(stored.Declared && stored.Superseded) && !it.restoring {
+			b.logger.Warn("a manifest names a topic in the trash, but a newer topic has had that name; "+
+				"the older one stays until kaas trash restore --replace or kaas trash purge",
+				"topic", entry.Name(), "topicId", id.String())
+		}
+	}
+	if err := b.dir.Write(&entry); err != nil {
 		return err
 	}
-	written := *it.entry
-	written.Offsets = nil
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.items[id].entry, b.items[id].unwritten = &written, false
+	now := b.items[id] // Declare may have replaced its entry meanwhile
+	written := *now.entry
+	written.Offsets = nil
+	now.entry, now.unwritten, now.amended = &written, false, now.entry != it.entry
 	return nil
 }
 
@@ -206,7 +247,7 @@ func (b *Bin) Remove(id meta.UUID) error {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.items, id)
+	b.forget(id)
 	return nil
 }
 

@@ -38,7 +38,13 @@ type Entry struct {
 	// purged on request only. Its configuration is not known.
 	SetAside bool `json:"setAside,omitempty"`
 	// Keep marks a topic from a backup, which is also purged on request only.
-	Keep    bool             `json:"keep,omitempty"`
+	Keep bool `json:"keep,omitempty"`
+	// Declared marks a topic whose name a manifest has had since. It is also purged on request only.
+	Declared bool `json:"declared,omitempty"`
+	// Superseded marks a topic whose name another topic has had since. The name alone does not bring it
+	// back, so that a deletion or purge of that other topic still means an empty one.
+	Superseded bool `json:"superseded,omitempty"`
+
 	Topic   *meta.KafkaTopic `json:"topic"`
 	Offsets []Offset         `json:"offsets,omitempty"`
 }
@@ -56,11 +62,16 @@ type Offset struct {
 
 // NewEntry describes a topic that is in force according to its status.
 func NewEntry(topic *meta.KafkaTopic, removedAt time.Time, sizeBytes int64, offsets []meta.CommittedOffset) *Entry {
-	e := &Entry{Version: formatVersion, RemovedAt: removedAt.UTC(), SizeBytes: sizeBytes, Topic: topic}
+	return Entry{Version: formatVersion, RemovedAt: removedAt.UTC(), SizeBytes: sizeBytes, Topic: topic}.WithOffsets(offsets)
+}
+
+// WithOffsets returns a copy that has these offsets.
+func (e Entry) WithOffsets(offsets []meta.CommittedOffset) *Entry {
+	e.Offsets = nil
 	for _, o := range offsets {
 		e.Offsets = append(e.Offsets, Offset{[]byte(o.Group), o.Partition, o.Offset, o.LeaderEpoch, []byte(o.Metadata), []byte(o.ShareState)})
 	}
-	return e
+	return &e
 }
 
 // NewSetAsideEntry describes data without a resource. Its manifest keeps every record.

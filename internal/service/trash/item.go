@@ -31,7 +31,7 @@ type Item struct {
 
 // Item describes the entry.
 func (e *Entry) Item() Item {
-	return Item{ID: e.ID(), Name: e.Name(), Partitions: e.Partitions(), RemovedAt: e.RemovedAt, SizeBytes: e.SizeBytes, Keep: e.SetAside || e.Keep}
+	return Item{ID: e.ID(), Name: e.Name(), Partitions: e.Partitions(), RemovedAt: e.RemovedAt, SizeBytes: e.SizeBytes, Keep: e.SetAside || e.Keep || e.Declared}
 }
 
 // Assigned yields the topics that a cluster's assignment has in the trash.
