@@ -81,6 +81,17 @@ func TestBucketReachesTheBrokers(t *testing.T) {
 	}
 }
 
+// A key that the chart wrote by default would confirm the loss of a values file.
+func TestOnlyConfigConfirmsAWeakerSetting(t *testing.T) {
+	plain := loadBroker(t, "{}", "192.0.2.1")
+	confirming := loadBroker(t, `config: {object.storage.url: "", authorizer: {class: {name: ""}}}`, "192.0.2.1")
+	for _, key := range []string{"object.storage.url", "authorizer.class.name"} {
+		if plain.IsSet(key) || !confirming.IsSet(key) {
+			t.Errorf("%s is set by default: %v, and by config: %v", key, plain.IsSet(key), confirming.IsSet(key))
+		}
+	}
+}
+
 func TestRestoreJobRunsInPlaceOfTheBrokers(t *testing.T) {
 	brokers, job := renderWorkload(t, restoring, "broker.yaml"), renderWorkload(t, restoring, "restore.yaml")
 	pod := job.Spec.Template
@@ -108,6 +119,7 @@ func TestRefusedValuesOfTheBucket(t *testing.T) {
 		"objectStorage: {tiering: true}":                                        "needs objectStorage.url",
 		"objectStorage: {credentialsSecret: bucket}":                            "no backup is made",
 		"config: {object.storage.url: 's3://backups'}":                          "it follows from objectStorage",
+		withBucket + "config: {object.storage.url: ''}":                         "it follows from objectStorage",
 		"restore: {enabled: true}":                                              "needs objectStorage.url or restore.url",
 		"restore: {enabled: true, url: 's3://backups/of-the-running-cluster'} ": "set restore.copy for a drill",
 	} {

@@ -81,7 +81,7 @@ schemaRegistry:
   # Internal listeners come before the others.
   listener: ""
 
-# Enforces the ACLs of KafkaUsers.
+# Enforces the ACLs of KafkaUsers. To turn it off again, also set authorizer.class.name: "" in config.
 authorization:
   enabled: false
   # Principals such as User:admin.
@@ -119,6 +119,7 @@ storage:
 # object.storage.restore.window.ms set how often a cut is made and how long it stays restorable.
 objectStorage:
   # s3://bucket/prefix or azblob://container/prefix, with a prefix for this cluster alone. Empty: no bucket.
+  # To give a bucket up, also set object.storage.url: "" in config.
   url: ""
   # The address of a server other than AWS or Azure's public cloud, such as https://minio.example.com:9000.
   endpoint: ""

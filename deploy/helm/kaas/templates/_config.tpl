@@ -45,6 +45,10 @@ what `--set config.log.retention.hours=72` produces.
       "object.storage.url" "objectStorage" "object.storage.cache.dir" "objectStorage" "object.storage.cache.bytes" "objectStorage"
       "mirror.source.config" "mirror.sourceSecret"
       "kubernetes.cluster.name" "clusterName" "kubernetes.watch.namespaces" "watchNamespaces" -}}
+{{- /* A volume that has had a bucket starts without one only if the key is there. */ -}}
+{{- if and (not (.Values.objectStorage).url) (eq (toString (get $keys "object.storage.url")) "") -}}
+  {{- $_ := unset $owners "object.storage.url" -}}
+{{- end -}}
 {{- range $key, $owner := $owners -}}
   {{- if hasKey $keys $key -}}{{- fail (printf "config cannot set %s: it follows from %s" $key $owner) -}}{{- end -}}
 {{- end -}}
