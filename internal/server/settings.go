@@ -74,7 +74,7 @@ func (s *Server) acceptedSettings(home string) (settingsfile.Record, error) {
 }
 
 func (s *Server) refuseWeaker(dir string, last settingsfile.Record) error {
-	keep, accept := weakenedSettings(last, s.config)
+	keep := weakenedSettings(last, s.config)
 	if len(keep) == 0 {
 		return nil
 	}
@@ -84,8 +84,8 @@ func (s *Server) refuseWeaker(dir string, last settingsfile.Record) error {
 	}
 	return fmt.Errorf("%s was last used with settings that this configuration lacks, so the broker "+
 		"could delete data, let everybody in or stop its backup. Set each key in %s. "+
-		"Any value confirms a change, such as %s. To keep the settings, add:\n%s",
-		dir, where, "`"+strings.Join(accept, "` and `")+"`", strings.Join(keep, "\n"))
+		"Any value confirms a change; an empty one turns an authorizer or a bucket off. "+
+		"To keep the settings, add:\n%s", dir, where, strings.Join(keep, "\n"))
 }
 
 // recordSettings comes after the checks of the bucket and the users, so that a configuration that

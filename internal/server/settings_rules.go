@@ -102,17 +102,16 @@ func confirmsChange(last settingsfile.Record, b *config.Broker, key string) bool
 	return len(set) > 0 && set[0].Value != last[set[0].Name]
 }
 
-// weakenedSettings finds what b would weaken only because keys are absent. It returns lines of a
-// properties file: those that keep the recorded values, and those that confirm the new ones.
-func weakenedSettings(last settingsfile.Record, b *config.Broker) (keep, accept []string) {
+// weakenedSettings finds what b would weaken only because keys are absent. It returns the lines of a
+// properties file that keep the recorded values.
+func weakenedSettings(last settingsfile.Record, b *config.Broker) (keep []string) {
 	for _, row := range recordedSettings(b) {
 		before, recorded := last[row.key]
 		if recorded && row.weaker(before, row.value) && !confirmsChange(last, b, row.key) {
 			keep = append(keep, propertyLine(row.key, before))
-			accept = append(accept, propertyLine(row.key, row.value))
 		}
 	}
-	return keep, accept
+	return keep
 }
 
 func propertyLine(key, value string) string {

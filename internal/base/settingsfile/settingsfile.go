@@ -71,14 +71,16 @@ func Read(v uncached.Volume, dir string) (Record, error) {
 	return r, nil
 }
 
-// WithBucket returns a record's content with another bucket, or with none if url is empty. Damaged
-// content stays as it is, for the start to report.
+// WithBucket returns a record's content with its bucket replaced, or removed if url is empty. A record
+// without a bucket gets none. Damaged content stays as it is, for the start to report.
 func WithBucket(content []byte, url string) []byte {
 	r, ok := decode(content)
 	if !ok {
 		return content
 	}
-	r[BucketKey] = url
+	if r[BucketKey] != "" {
+		r[BucketKey] = url
+	}
 	if url == "" {
 		delete(r, RestoreWindowKey)
 	}
