@@ -168,6 +168,9 @@ func (r *run) startBrokers() *run {
 func (r *run) writeProperties(b *brokerService, more string) string {
 	path := fmt.Sprintf("%s/broker-%d.properties", r.dir, b.id)
 	own := r.identity(b) + strings.Join(workqueue.Settings(r.slowdown*recordLock), "\n") + "\n"
+	if os.Getenv("FAULTS_WRITE_BEHIND") == "on" {
+		own += "log.mount.check.enable=false\n"
+	}
 	r.must(r.machine.writeFile(path, settings+own+"log.roll.ms="+*r.milliseconds(5 * time.Second)+"\n"+more))
 	return path
 }

@@ -145,7 +145,10 @@ func (m *clusterMode) openPool(ctx context.Context, s *Server, i *incarnation) (
 	s.health.Ready("volumes")
 	s.onStop("the volumes", bounded(limits.StopStepTimeout, i.pool.Close))
 	i.log = i.pool.Log()
-	// The volume may have been mounted since the early check.
+	// The volumes may have been mounted since the early checks.
+	if _, err := s.judgeMounts(); err != nil {
+		return false, err
+	}
 	if _, err := s.acceptedSettings(i.pool.Home().Path); err != nil {
 		return false, err
 	}

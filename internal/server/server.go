@@ -15,6 +15,7 @@ import (
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/budget"
 	"kaas/internal/base/schematopic"
+	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/controller"
 	"kaas/internal/cluster/member"
 	"kaas/internal/cluster/sharedvolume"
@@ -70,6 +71,9 @@ type Server struct {
 	embedded bool // the process belongs to a test, and is left as it is
 	// wrapResources lets a test intercept calls to the resource store.
 	wrapResources func(meta.ResourceStore) meta.ResourceStore
+
+	// mountOf is systemMount, except in tests.
+	mountOf func(dir string) (m vfs.Mount, network string)
 
 	// testLeases takes the place of the Leases that the controller sees.
 	testLeases controller.Leases
@@ -133,6 +137,7 @@ func New(o Options) *Server {
 		health: &obs.Health{}, registry: obs.NewRegistry(), images: &meta.Images{}, ended: make(chan error, 1),
 	}
 	s.embedded = o.embedded
+	s.mountOf = systemMount
 	s.bucketOpener = o.OpenBucket
 	s.profiler = o.Profiler
 	s.memory = budget.New(usableMemory())
@@ -162,6 +167,7 @@ func (s *Server) Start(ctx context.Context) error {
 		s.openMirror,
 		s.startHTTP,
 		s.openBucket,
+		s.checkMounts,
 		s.checkSettingsEarly,
 		s.refuseEmptyVolume,
 		s.startStore,

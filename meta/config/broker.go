@@ -107,6 +107,7 @@ type Broker struct {
 	LogFlushOffsetCheckpointIntervalMs      int32 `key:"log.flush.offset.checkpoint.interval.ms"`
 	LogFlushStartOffsetCheckpointIntervalMs int32 `key:"log.flush.start.offset.checkpoint.interval.ms"`
 	LogFlushSplitEnable                     bool  `key:"log.flush.split.enable"`
+	LogMountCheckEnable                     bool  `key:"log.mount.check.enable"`
 
 	// object storage
 	ObjectStorageURL             string `key:"object.storage.url"` // "" is off

@@ -129,6 +129,8 @@ var generalKeys = []Key{
 		Doc: "Data directories, separated by commas. The first one also holds the resource files."},
 	{Name: "log.dir", Type: List, Default: "./kaas-data", KafkaDefault: "/tmp/kafka-logs",
 		Doc: "Data directory, used if log.dirs is not set."},
+	{Name: "log.mount.check.enable", Type: Boolean, Default: "true", OwnKey: true,
+		Doc: "Whether a start is refused if a log directory is on a mount that can lose acknowledged records. With false, the broker only warns. See docs/durability.md."},
 	{Name: "num.recovery.threads.per.data.dir", Type: Int, Default: "2", check: words(1), Dynamic: true, AtStart: true,
 		Doc: "Number of partitions per data directory that are opened and recovered in parallel."},
 	{Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", check: atLeast(1),

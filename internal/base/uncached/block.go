@@ -15,7 +15,7 @@ func Tested(dir string) bool {
 	if At(vfs.OS, dir).Local || vfs.NetworkType(dir) == "NFS" {
 		return true
 	}
-	_, kind, _ := vfs.FindMount(vfs.MountInfo(dir))
+	kind := vfs.FindMount(vfs.MountInfo(dir)).Kind
 	return kind == "fuse.sshfs" || kind == "fuse.ceph-fuse"
 }
 

@@ -26,8 +26,7 @@ func HalfCreates(fsys FS, dir string) bool {
 	if !Network(dir) {
 		return OnNetwork(fsys, dir)
 	}
-	_, kind, _ := FindMount(MountInfo(dir))
-	return kind == GlusterFS
+	return FindMount(MountInfo(dir)).Kind == GlusterFS
 }
 
 // GlusterFS is the type of its mounts.

@@ -40,7 +40,7 @@ func OnCephFS(dir string) bool {
 	if !Network(dir) {
 		return false
 	}
-	_, kind, _ := FindMount(MountInfo(dir))
+	kind := FindMount(MountInfo(dir)).Kind
 	return kind == "ceph" || kind == "fuse.ceph-fuse"
 }
 

@@ -1,15 +1,17 @@
 package volumecheck
 
+import "kaas/internal/base/mountcheck"
+
 // The types of CephFS's two clients in /proc/self/mountinfo.
 const (
 	cephKernel = "ceph"
-	cephFUSE   = "fuse.ceph-fuse"
+	cephFUSE   = mountcheck.CephFUSE
 )
 
 // cephSettings names what a failover on CephFS depends on, and is empty for other volumes. A pod
 // sees only the kernel client's mount options, so the other settings are notes.
 func (m mount) cephSettings(network string) []Result {
-	if m.kind != cephKernel && m.kind != cephFUSE && network != "CephFS" {
+	if m.Kind != cephKernel && m.Kind != cephFUSE && network != "CephFS" {
 		return nil
 	}
 	results := []Result{
@@ -21,7 +23,7 @@ func (m mount) cephSettings(network string) []Result {
 		{"CephFS standby", Note, "`ceph fs status` must show a standby MDS, " +
 			"or the loss of the active one stops all brokers"},
 	}
-	if m.kind == cephFUSE {
+	if m.Kind == cephFUSE {
 		results = append(results, Result{"CephFS lazy I/O", Note,
 			"keep client_force_lazyio false, or a broker may read old data from its cache"})
 	}
@@ -32,9 +34,9 @@ func (m mount) cephRecovery() Result {
 	const name = "CephFS recovery"
 	const hazard = ", or an evicted node cannot use the volume until it is mounted again"
 	switch {
-	case m.kind == cephFUSE:
+	case m.Kind == cephFUSE:
 		return Result{name, Note, "run ceph-fuse with client_reconnect_stale=true" + hazard}
-	case m.option("recover_session") != "clean":
+	case m.Option("recover_session") != "clean":
 		return Result{name, Warning, "mount with recover_session=clean" + hazard}
 	}
 	return Result{name, Passed, "recover_session=clean"}

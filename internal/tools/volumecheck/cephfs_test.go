@@ -3,6 +3,8 @@ package volumecheck
 import (
 	"strings"
 	"testing"
+
+	"kaas/internal/base/vfs"
 )
 
 func TestCephSettings(t *testing.T) {
@@ -27,7 +29,7 @@ func TestCephSettings(t *testing.T) {
 			}
 		}
 	}
-	if results := (mount{kind: "fuse.sshfs"}).cephSettings("FUSE"); results != nil {
+	if results := (mount{vfs.Mount{Kind: "fuse.sshfs"}}).cephSettings("FUSE"); results != nil {
 		t.Errorf("sshfs: %v", results)
 	}
 }

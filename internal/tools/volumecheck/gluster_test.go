@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"kaas/internal/base/vfs"
 )
 
 func TestGlusterCaches(t *testing.T) {
@@ -16,9 +18,9 @@ func TestGlusterCaches(t *testing.T) {
 		"v-dht v-write-behind":        "write-behind",
 		"v-dht v-open-behind":         "",
 	} {
-		m := mount{point: t.TempDir(), kind: "fuse.glusterfs"}
+		m := mount{vfs.Mount{Point: t.TempDir(), Kind: "fuse.glusterfs"}}
 		for name := range strings.FieldsSeq(active) {
-			if err := os.MkdirAll(filepath.Join(m.point, ".meta/graphs/active", name), 0o700); err != nil {
+			if err := os.MkdirAll(filepath.Join(m.Point, ".meta/graphs/active", name), 0o700); err != nil {
 				t.Fatal(err)
 			}
 		}

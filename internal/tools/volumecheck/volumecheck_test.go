@@ -135,8 +135,8 @@ func TestMountOptions(t *testing.T) {
 		"rw - nfs4 server:/ rw,sync,vers=4.1,hard,noac,acregmin=0": "each append waits",
 	} {
 		m := findMount("7 1 0:1 / / ro - ext4 /dev/sdb ro\n70 7 0:50 / /mnt/a\\040b "+options+"\n", 70)
-		if _, err := m.judge(); m.point != `/mnt/a\040b` || (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%s at %s: %v, want %q", options, m.point, err, want)
+		if _, err := m.judge(); m.Point != `/mnt/a\040b` || (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s at %s: %v, want %q", options, m.Point, err, want)
 		}
 	}
 }
@@ -170,10 +170,10 @@ device /dev/sda mounted on /data with fstype ext4
 device server:/ mounted on /mnt/b with fstype nfs4 statvers=1.1
 	        READ: 1000 1000 0
 `
-	if n, known := (mount{point: "/mnt/a"}).countIn(mountstats, "READ"); n != 7 || !known {
+	if n, known := (mount{vfs.Mount{Point: "/mnt/a"}}).countIn(mountstats, "READ"); n != 7 || !known {
 		t.Errorf("%d reads, known: %v", n, known)
 	}
-	if _, known := (mount{point: "/data"}).countIn(mountstats, "READ"); known {
+	if _, known := (mount{vfs.Mount{Point: "/data"}}).countIn(mountstats, "READ"); known {
 		t.Error("a local mount has counters")
 	}
 }
