@@ -51,15 +51,6 @@ func (g *openSegment) mayBeCleaned(old segment) bool {
 	return g.Inode != old.Inode || g.cleanedTo > max(old.cleanedTo, g.Base)
 }
 
-// storedExtents returns the sizes and checksums of what a directory or a bucket has of a segment.
-func (s *segment) storedExtents() []bucket.Extent {
-	extents := slices.Clip(s.extents)
-	for _, c := range s.Chunks {
-		extents = append(extents, bucket.Extent{SizeBytes: c.SizeBytes, CRC: c.CRC})
-	}
-	return extents
-}
-
 // matchingExtents returns how many of the extents a file has from a position on, and the checksum
 // of their bytes. An extent that cannot be read does not match.
 func matchingExtents(ctx context.Context, f io.ReaderAt, at int64, extents []bucket.Extent) (n int, sum uint32) {

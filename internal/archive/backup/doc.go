@@ -1,6 +1,6 @@
 // Package backup copies the log directories of a running broker or cluster into a directory or a bucket,
 // once or continuously, and restores such a copy as plain log directories. It only reads the brokers'
-// files, and for a bucket it writes layout.BucketName.
+// files, and writes only layout.BucketName.
 //
 // docs/dev/formats/backup.md has the format and explains why a backup is consistent.
 // docs/dev/object-storage.md explains the archiver.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -23,7 +24,7 @@ import (
 // takes them out of the entry: only a recorded log start or a compaction does.
 
 // errDiverged is the failure of a partition that lacks what was durable.
-var errDiverged = errors.New("the bucket has other durable records")
+var errDiverged = errors.New("the backup has other durable records")
 
 func fromBucket(s *bucket.Segment) segment {
 	g := segment{Base: s.Base, End: s.End, SizeBytes: s.SizeBytes, ModifiedMs: s.ModifiedMs, Inode: s.Inode, LastAt: s.LastAt, extents: s.Extents}
@@ -77,7 +78,7 @@ func (l *partitionLog) segmentAt(base int64) *openSegment {
 }
 
 // logStart returns the offset below which the records were deleted on purpose.
-func (t *term) logStart(p *tracked) (start int64) {
+func (t *ledger) logStart(p *tracked) (start int64) {
 	l := p.log
 	for _, recorded := range []int64{l.head.logStart, l.checkpoints.LogStart, l.checkpoints.ListedStart} {
 		if recorded <= l.end() { // a start beyond the end cannot be this log's
@@ -93,7 +94,7 @@ func (t *term) logStart(p *tracked) (start int64) {
 }
 
 // judge returns a verdict if the entry must not follow the log.
-func (t *term) judge(ctx context.Context, p *tracked) (verdict, err error) {
+func (t *ledger) judge(ctx context.Context, p *tracked) (verdict, err error) {
 	l, e := p.log, p.entry
 	if verdict := l.remote().checkHeld(l.path, e, t.logStart(p)); verdict != nil || e == nil {
 		return verdict, nil
@@ -118,7 +119,7 @@ func (t *term) judge(ctx context.Context, p *tracked) (verdict, err error) {
 			g := l.segmentAt(s.Base)
 			return r.Overlaps(s.Base, s.End) && (g == nil || !g.extends(s) && g.salvagedTo < r.To)
 		}) {
-			return fmt.Errorf("it has lost the offsets %d to %d, which the bucket has; %s", r.From, r.To-1, t.lostRemedy(p, r)), nil
+			return fmt.Errorf("it has lost the offsets %d to %d, which the backup has; %s", r.From, r.To-1, t.lostRemedy(p, r)), nil
 		}
 	}
 	// Only a takeover puts durable records into another active segment, and it raises the epoch.
@@ -129,7 +130,7 @@ func (t *term) judge(ctx context.Context, p *tracked) (verdict, err error) {
 	case rewritten || e.State() == bucket.Diverged:
 		return t.errOlder(e), nil
 	case straddled && start < first:
-		return fmt.Errorf("it has lost the records before offset %d, and uses offsets again that the bucket has; %s", first, t.remedy()), nil
+		return fmt.Errorf("it has lost the records before offset %d, and uses offsets again that the backup has; %s", first, t.remedy()), nil
 	case l.end() >= e.End() || l.epoch > e.LeaderEpoch:
 		return nil, nil
 	}
@@ -140,16 +141,19 @@ func (t *term) judge(ctx context.Context, p *tracked) (verdict, err error) {
 		"otherwise run kaas doctor", l.end(), e.End()), nil
 }
 
-func (t *term) errOlder(e *bucket.Partition) error {
+func (t *ledger) errOlder(e *bucket.Partition) error {
 	return fmt.Errorf("%w below offset %d; %s", errDiverged, e.Acknowledged, t.remedy())
 }
 
-func (t *term) remedy() string {
-	return fmt.Sprintf("get them back with kaas restore %s --topic, or replace them with kaas backup --full %[1]s", t.Store)
+func (t *ledger) remedy() string {
+	if t.directory {
+		return fmt.Sprintf("get them back with kaas restore %s --topic, or use a new directory", t.target)
+	}
+	return fmt.Sprintf("get them back with kaas restore %s --topic, or replace them with kaas backup --full %[1]s", t.target)
 }
 
 // isPrefix reports whether the log has nothing that the stored segments lack.
-func (t *term) isPrefix(ctx context.Context, l *partitionLog, stored []*bucket.Segment) (bool, error) {
+func (t *ledger) isPrefix(ctx context.Context, l *partitionLog, stored []*bucket.Segment) (bool, error) {
 	for i, g := range l.segments {
 		if g.unsaved() == 0 {
 			continue
@@ -169,19 +173,19 @@ func (t *term) isPrefix(ctx context.Context, l *partitionLog, stored []*bucket.S
 }
 
 // beginsWithUnsaved looks for the log's last batch in an extent.
-func (t *term) beginsWithUnsaved(ctx context.Context, e bucket.Extent, g *openSegment) (bool, error) {
-	body, err := t.Store.Get(ctx, e.Object.Key(), e.At+g.LastAt-g.storedBytes(), int64(len(g.LastHeader)))
-	if errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrShort) {
+func (t *ledger) beginsWithUnsaved(ctx context.Context, e bucket.Extent, g *openSegment) (bool, error) {
+	header := make([]byte, len(g.LastHeader))
+	_, err := t.records.readAt(ctx, e, header, g.LastAt-g.storedBytes())
+	if errors.Is(err, objstore.ErrNotFound) || errors.Is(err, fs.ErrNotExist) || err == io.EOF {
 		return false, nil
-	} else if err != nil {
-		return false, err
 	}
-	header, err := io.ReadAll(body)
-	return bytes.Equal(header, g.LastHeader), errors.Join(err, body.Close())
+	return bytes.Equal(header, g.LastHeader), err
 }
 
-// advanceEntry brings the entry up to the cut, whose bytes are all uploaded.
-func (t *term) advanceEntry(p *tracked, began time.Time) {
+// advanceEntry brings the entry up to the cut, whose bytes are all stored. applyResults enters what a
+// job has uploaded, and may be nil.
+func (t *ledger) advanceEntry(p *tracked, began time.Time,
+	applyResults func(*tracked, []*bucket.Segment) []*bucket.Segment) {
 	l, old := p.log, cmp.Or(p.entry, new(bucket.Partition))
 	start, n := t.logStart(p), headLength(old.Segments, l.segments[0].Base)
 	tail, replaced := make([]*bucket.Segment, len(l.segments)), false
@@ -199,7 +203,9 @@ func (t *term) advanceEntry(p *tracked, began time.Time) {
 	if replaced { // the job may have seen the log before a later compaction
 		p.cancelJob()
 	}
-	segments = t.applyResults(p, segments)
+	if applyResults != nil {
+		segments = applyResults(p, segments)
+	}
 	for len(segments) > 1 && segments[0].End <= start && segments[0].Base < l.head.first { // the others still have their snapshot
 		segments = segments[1:]
 	}
@@ -214,11 +220,11 @@ func (t *term) advanceEntry(p *tracked, began time.Time) {
 	cleanedTo := min(max(l.head.cleanedTo, l.checkpoints.CleanedTo), active)
 	e.CleanedTo = l.cleanedIn(e, old.CleanedTo, cleanedTo)
 	if old.State().Failed() {
-		t.Logger.Info("the bucket follows a partition again", "partition", l.name)
+		t.logger.Info("the bucket follows a partition again", "partition", l.name)
 	}
 	if lost := t.lostOf(p); len(lost) > 0 && lost[0].From < cleanedTo && cleanedTo > old.CleanedTo && !p.warnedOfLoss {
 		p.warnedOfLoss = true
-		t.Logger.Warn("the bucket keeps records that the volume has lost, and grows because it cannot follow their compaction",
+		t.logger.Warn("the backup keeps records that the volume has lost, and grows because it cannot follow their compaction",
 			"partition", l.name, "remedy", t.lostRemedy(p, lost[0]))
 	}
 	p.due = p.due || cleanedTo != p.cleanedTo || e.Acknowledged >= active && old.Acknowledged < active
@@ -250,7 +256,7 @@ func sameEntry(a, b *bucket.Partition) bool {
 }
 
 // trim forgets what the entry has, but for the active segment.
-func (t *term) trim(p *tracked) {
+func (t *ledger) trim(p *tracked) {
 	l := p.log
 	if len(l.segments) > 1 || len(l.known) > 0 {
 		l.segments, l.known = slices.Clone(l.segments[len(l.segments)-1:]), map[int64]segment{}

@@ -29,9 +29,10 @@ type follower struct {
 	known       map[logKey]map[int64]segment
 	descriptors descriptors
 
-	// An archiver sets these. With followed, a partition that cannot be read does not end the cut.
+	// followed is called after the logs have been replaced.
 	followed func()
-	// awaited reports whether the cut waits for a partition that has failed.
+	// An archiver sets the rest. awaited reports whether the cut waits for a partition that has failed.
+	// Without it, such a partition ends the cut.
 	awaited     func(*partitionLog) bool
 	hold        func(context.Context) (release func())
 	nextHold    time.Time
@@ -65,12 +66,12 @@ func (f *follower) follow(places map[string]place) {
 	}
 	for name, p := range places {
 		if f.logs[name] == nil {
-			f.logs[name] = &partitionLog{place: p, descriptors: &f.descriptors, known: map[int64]segment{}, failure: p.err, local: f.followed == nil}
+			f.logs[name] = &partitionLog{place: p, descriptors: &f.descriptors, known: map[int64]segment{}, failure: p.err, local: f.awaited == nil}
 			f.logs[name].memory = f.readMemory
 			maps.Copy(f.logs[name].known, f.known[p.key()])
 		}
 	}
-	if f.followed != nil && places != nil {
+	if places != nil {
 		f.followed()
 	}
 }
@@ -81,7 +82,7 @@ func (l *partitionLog) isAt(p place) bool {
 
 func (f *follower) places(ctx context.Context) (map[string]place, error) {
 	places, err := f.source.locate(ctx)
-	if err != nil || f.followed != nil {
+	if err != nil || f.awaited != nil {
 		return places, err
 	}
 	var first place
@@ -111,7 +112,7 @@ func (f *follower) locate(ctx context.Context) error {
 func (f *follower) findCut(ctx context.Context) error {
 	c := newCut(f.logs)
 	c.logger = f.panicLogger
-	c.tolerant, c.beforeRead, c.hold, c.nextHold = f.followed != nil, f.source.pollJournals, f.hold, f.nextHold
+	c.tolerant, c.beforeRead, c.hold, c.nextHold = f.awaited != nil, f.source.pollJournals, f.hold, f.nextHold
 	defer func() { f.nextHold = c.nextHold }()
 	if err := c.find(ctx); err != nil {
 		return err

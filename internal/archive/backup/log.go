@@ -29,7 +29,7 @@ type partitionLog struct {
 	memory      readMemory
 	known       map[int64]segment // by base offset: what was read of a file before
 	tail        *tail             // nil: all segments are read
-	local       bool              // the backup has only what the volume has
+	local       bool              // the backup is a directory, which cannot have remote segments
 
 	segments []*openSegment
 	files    []file
@@ -244,7 +244,7 @@ func (l *partitionLog) open(g *openSegment) error {
 	return nil
 }
 
-// resume takes over what is known of a file that has just been opened. A bucket's segments are recognized
+// resume takes over what is known of a file that has just been opened. Stored segments are recognized
 // by their bytes alone, since a restore or a move gives them other inodes.
 func (l *partitionLog) resume(ctx context.Context, g *openSegment) {
 	old, found := l.known[g.Base]
@@ -254,12 +254,11 @@ func (l *partitionLog) resume(ctx context.Context, g *openSegment) {
 			old.cleanedTo = l.tail.stored.CleanedTo
 		}
 	}
-	same := (l.tail != nil || old.Inode == g.Inode) && g.continues(old)
-	if g.mayBeCleaned(old) && (same || l.tail != nil) {
-		stored := old.storedExtents()
-		n, _ := matchingExtents(ctx, g.file, 0, stored)
-		same = same && extentBytes(stored[:n]) == old.SizeBytes
-		old.extents = old.extents[:min(n, len(old.extents))]
+	same := g.continues(old)
+	if g.mayBeCleaned(old) || l.local && old.Inode != g.Inode {
+		n, _ := matchingExtents(ctx, g.file, 0, old.extents)
+		old.extents = old.extents[:n]
+		same = same && old.storedBytes() == old.SizeBytes
 	}
 	switch {
 	case old.SizeBytes == 0:
@@ -330,7 +329,7 @@ func (l *partitionLog) catchUp(ctx context.Context, see func(batch.View)) (err e
 		return err
 	}
 	plan, pinnedEnd := l.plan, l.end()
-	if l.tail != nil {
+	if !l.local {
 		l.plan = nil // it is as large as the log
 	}
 	for i, g := range l.segments {
@@ -390,7 +389,7 @@ func (l *partitionLog) readActive(ctx context.Context, use func([]byte) error) (
 }
 
 // copyAhead stores what the log has at present, so that little is left for the cut.
-func (l *partitionLog) copyAhead(ctx context.Context, s *store, m *meter) error {
+func (l *partitionLog) copyAhead(ctx context.Context, s *directoryRecords, m *meter) error {
 	defer l.unpin()
 	// The last backup may end beyond the file, and the segment would be copied again from its start.
 	if err := l.unwritten.update(&l.place); err != nil {
@@ -400,7 +399,7 @@ func (l *partitionLog) copyAhead(ctx context.Context, s *store, m *meter) error 
 		return err
 	}
 	for _, g := range l.segments {
-		if err := g.copyChunk(ctx, s, m, func(use func([]byte) error) error { return l.readOn(ctx, g, use) }); err != nil {
+		if err := s.extend(ctx, g, m, func(use func([]byte) error) error { return l.readOn(ctx, g, use) }); err != nil {
 			return err
 		}
 		l.close(g)
@@ -422,19 +421,6 @@ func (l *partitionLog) copyUnsaved(store func(*openSegment) error) error {
 		l.close(g)
 	}
 	return nil
-}
-
-// describe returns the manifest's entry for the log as it was last read.
-func (l *partitionLog) describe() partition {
-	p := partition{
-		Name: l.name, TopicID: l.topicID, Index: l.index, LogDir: l.logDir, Files: l.files,
-		LogStart: l.plan.Start(l.segments[0].Base, l.end()), CleanedTo: min(l.plan.CleanedTo, l.segments[len(l.segments)-1].Base),
-	}
-	for _, g := range l.segments {
-		p.Segments = append(p.Segments, g.segment)
-	}
-	p.Appended = l.closingBatches()
-	return p
 }
 
 // closingBatches turn what a cluster keeps in its assignment log into batches of this log.

@@ -21,7 +21,8 @@ func TestMissingFirstSegmentStaysInTheBackup(t *testing.T) {
 	testutil.Must(t, err)
 
 	testutil.Must(t, os.Remove(first))
-	fails(t, "lacks the segments with the offsets 0 to 1")(Take(t.Context(), o))
+	_, err = Take(t.Context(), o)
+	testutil.Must(t, err)
 	if after, err := Verify(t.Context(), o); err != nil || after.SizeBytes != before.SizeBytes {
 		t.Errorf("the backup had %d bytes and has %d: %v", before.SizeBytes, after.SizeBytes, err)
 	}
@@ -30,12 +31,6 @@ func TestMissingFirstSegmentStaysInTheBackup(t *testing.T) {
 	_, err = Take(t.Context(), Options{Dir: testutil.MemoryDir(t), LogDirs: v.dirs, Progress: &warnings})
 	if err != nil || !strings.Contains(warnings.String(), "firstOffset=0 lastOffset=1") {
 		t.Errorf("a new backup says %q, %v", warnings.String(), err)
-	}
-
-	// Retention on a full disk deletes without a checkpoint.
-	testutil.Must(t, os.WriteFile(first+".1"+layout.DeletedSuffix, nil, 0o644))
-	if after, err := Take(t.Context(), o); err != nil || after.SizeBytes >= before.SizeBytes {
-		t.Errorf("the backup had %d bytes and has %d: %v", before.SizeBytes, after.SizeBytes, err)
 	}
 }
 

@@ -43,6 +43,11 @@ type partition struct {
 	Files     []file    `json:"files,omitempty"`
 	// Appended are batches that follow the last segment's.
 	Appended []byte `json:"appended,omitempty"`
+	// The rest is as in bucket.Partition, and absent up to v0.6.0.
+	LeaderEpoch  int32  `json:"leaderEpoch,omitempty"`
+	Acknowledged int64  `json:"acknowledged,omitempty"`
+	StaleSinceMs int64  `json:"staleSinceMs,omitempty"`
+	StaleReason  string `json:"staleReason,omitempty"`
 }
 
 // segment is the start of a .log file, up to the end of a valid batch.
@@ -56,7 +61,7 @@ type segment struct {
 	LastAt     int64   `json:"lastAt"`
 	LastHeader []byte  `json:"lastHeader,omitempty"`
 	Chunks     []chunk `json:"chunks,omitempty"`
-	// extents take the place of Chunks for a bucket.
+	// extents take the place of Chunks outside a manifest.
 	extents []bucket.Extent
 	// salvagedTo is the offset up to which a changed file still had the extents.
 	salvagedTo int64
@@ -83,15 +88,6 @@ func (s *segment) storedBytes() (sum int64) {
 func extentBytes(extents []bucket.Extent) (sum int64) {
 	for i := range extents {
 		sum += extents[i].SizeBytes
-	}
-	return sum
-}
-
-func (m *manifest) sizeBytes() (sum int64) {
-	for _, p := range m.Partitions {
-		for _, s := range p.Segments {
-			sum += s.SizeBytes
-		}
 	}
 	return sum
 }

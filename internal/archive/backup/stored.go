@@ -5,13 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"syscall"
 	"time"
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/vfs"
 )
 
 // stored is one finished backup, in a directory or a bucket.
@@ -121,59 +118,4 @@ func (b bucketRecords) readAt(ctx context.Context, e bucket.Extent, p []byte, at
 
 func (bucketRecords) isDamage(err error) bool {
 	return errors.Is(err, bucket.ErrDamaged)
-}
-
-// directoryRecords shows each chunk of a directory as an object with one extent.
-type directoryRecords struct {
-	store  *store
-	chunks []chunk // by object number
-}
-
-func (d *directoryRecords) asCut(m *manifest) *bucket.Cut {
-	files := func(from []file) (to []bucket.File) {
-		for _, f := range from {
-			to = append(to, bucket.File(f))
-		}
-		return to
-	}
-	cut := &bucket.Cut{ClusterID: d.store.ClusterID, Time: m.Began, NodeID: m.NodeID, NextProducerID: m.NextProducerID, Files: files(m.Files)}
-	for _, from := range m.Partitions {
-		p := &bucket.Partition{
-			Name: from.Name, TopicID: from.TopicID, Index: from.Index, LogDir: from.LogDir,
-			LogStart: from.LogStart, CleanedTo: from.CleanedTo, Files: files(from.Files), Appended: from.Appended,
-		}
-		for _, g := range from.Segments {
-			s := &bucket.Segment{Base: g.Base, End: g.End, SizeBytes: g.SizeBytes, ModifiedMs: g.ModifiedMs}
-			for _, c := range g.Chunks {
-				s.Extents = append(s.Extents, bucket.Extent{Object: bucket.ObjectID{Number: uint64(len(d.chunks))}, SizeBytes: c.SizeBytes, CRC: c.CRC})
-				d.chunks = append(d.chunks, c)
-			}
-			p.Segments = append(p.Segments, s)
-		}
-		cut.Partitions = append(cut.Partitions, p)
-	}
-	return cut
-}
-
-func (d *directoryRecords) stream(_ context.Context, e bucket.Extent, w io.Writer) error {
-	return d.store.readChunk(d.chunks[e.Object.Number], func(b []byte) error {
-		_, err := w.Write(b)
-		return err
-	})
-}
-
-func (d *directoryRecords) upTo(int64) (storedRecords, func()) { return d, func() {} }
-
-func (d *directoryRecords) readAt(_ context.Context, e bucket.Extent, p []byte, at int64) (int, error) {
-	f, err := d.store.fs.OpenFile(d.store.path(chunksName, d.chunks[e.Object.Number].Name), vfs.ReadOnly)
-	if err != nil {
-		return 0, fmt.Errorf("the backup is incomplete: %w", err)
-	}
-	defer func() { _ = f.Close() }() // only read from
-	return f.ReadAt(p, at)
-}
-
-func (*directoryRecords) isDamage(err error) bool {
-	failed, ofFile := errors.AsType[*fs.PathError](err)
-	return !ofFile || errors.Is(failed, fs.ErrNotExist) || errors.Is(failed, syscall.EIO)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +19,6 @@ import (
 	"kaas/internal/base/pace"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
-	"kaas/meta"
 )
 
 const (
@@ -40,25 +38,22 @@ const (
 // errFirstUpload ends a round that could not include everything yet.
 var errFirstUpload = errors.New("the first upload has not finished")
 
+// errRecovering repeats a cut during which a log has lost records.
+var errRecovering = transient{errors.New("a partition was being recovered")}
+
 // term makes the rounds under one claim of the bucket. One goroutine calls its methods.
 type term struct {
 	ArchiverOptions
-	*follower
+	ledger
 	writer *bucket.Writer
 	place  bucket.Place
-	notes  absence.Notes
-	once   bool // for kaas backup, which commits only a cut that has everything
 	full   bool
 
-	tracked map[string]*tracked // by name
-	lost    map[absence.Log][]absence.Range
 	// resources has the files of the last cut. resourcesErr says why they are older than its partitions.
 	resources    bucket.Cut
-	tiered       map[meta.UUID]bool
 	tieredFiles  tieredTopics
 	resourcesErr error
 	rounds       int64
-	lastCut      time.Time
 	recordedMs   int64
 	warned       bool // of uploads that still fail
 	audits       audits
@@ -99,8 +94,12 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 		return nil, errors.Join(err, s.close())
 	}
 	t := &term{
-		ArchiverOptions: o, follower: newFollower(s, footprint.ProcessDescriptors().ArchiverFiles()),
-		writer: w, place: place, notes: notes, tracked: map[string]*tracked{},
+		ArchiverOptions: o, writer: w, place: place,
+		ledger: ledger{
+			follower: newFollower(s, footprint.ProcessDescriptors().ArchiverFiles()),
+			logger:   o.Logger, records: bucketRecords{o.Store}, notes: notes, target: o.Store.String(),
+			tracked: map[string]*tracked{},
+		},
 		gatherers: make(chan struct{}, archiveGatherers), uploads: make(chan struct{}, archiveUploads), uploaded: make(chan struct{}, 1),
 	}
 	t.followed, t.awaited, t.hold = t.match, func(l *partitionLog) bool { return t.awaits(t.tracked[l.name], l.failure) }, o.Hold
@@ -273,7 +272,7 @@ func (t *term) cut(ctx context.Context) (err error) {
 	if lost, err := t.notes.Lost(); err != nil {
 		return err
 	} else if !maps.EqualFunc(lost, t.lost, slices.Equal) {
-		return transient{errors.New("a partition was being recovered")}
+		return errRecovering
 	}
 	if err := t.namePinned(ctx); err != nil {
 		return err
@@ -328,10 +327,8 @@ func (t *term) readResources(ctx context.Context) {
 		err = t.source.readResources(ctx, &m)
 	}
 	files := toBucketFiles(m.Files, t.resources.Files)
-	isResource := func(f bucket.File) bool { return strings.HasPrefix(f.Path, layout.ResourcesName) }
-	// A standalone broker always has its resource journal there.
-	if err == nil && m.NodeID >= 0 && !slices.ContainsFunc(files, isResource) && slices.ContainsFunc(t.resources.Files, isResource) {
-		err = fmt.Errorf("%s/%s is empty; is it mounted?", t.source.home(), layout.ResourcesName)
+	if err == nil {
+		err = t.checkResources(m.NodeID, files, t.resources.Files)
 	}
 	if err == nil {
 		t.resources = bucket.Cut{Time: time.Now(), NodeID: m.NodeID, NextProducerID: m.NextProducerID, Files: files}
@@ -361,7 +358,7 @@ func (t *term) assemble(began time.Time) (_ *bucket.Cut, complete bool) {
 	for name, p := range t.tracked {
 		if p.failure == nil {
 			p.failure = p.log.guard(t.Logger, "archive.enter", func() error {
-				t.advanceEntry(p, began)
+				t.advanceEntry(p, began, t.applyResults)
 				return nil
 			})
 		}

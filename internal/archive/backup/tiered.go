@@ -71,7 +71,7 @@ func (r remoteRange) checkHeld(dir string, e *bucket.Partition, start int64) err
 
 // isTiered reports whether a restore leaves the log's segments in the bucket. It must not if the topic has just
 // turned tiering off: the restored broker would delete them all, also those that the volume had.
-func (t *term) isTiered(l *partitionLog, start int64) bool {
+func (t *ledger) isTiered(l *partitionLog, start int64) bool {
 	if enabled, set := t.tiered[l.topicID]; set {
 		return enabled
 	}

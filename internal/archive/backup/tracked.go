@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +21,24 @@ import (
 
 // archiveStampTime is the coarsest resolution of a directory's times. A later change gets another stamp.
 const archiveStampTime = 2 * time.Second
+
+// ledger has the entries of a backup, and decides what they keep when the logs change. A bucket and a
+// directory both use it, so records leave either only by a recorded deletion.
+type ledger struct {
+	*follower
+	logger  *slog.Logger
+	records storedRecords
+	notes   absence.Notes
+	// target is the bucket's URL or the directory, and directory says which.
+	target    string
+	directory bool
+	once      bool // for kaas backup, which commits only a cut that has everything
+
+	tracked map[string]*tracked // by name
+	lost    map[absence.Log][]absence.Range
+	tiered  map[meta.UUID]bool
+	lastCut time.Time
+}
 
 // tracked pairs a partition on the volume with its entry in the cut. Either may be missing.
 type tracked struct {
@@ -63,7 +83,7 @@ func (p *tracked) key() logKey {
 }
 
 // match pairs the logs with the entries: by name, or else by topic id, as after a move into the trash.
-func (t *term) match() {
+func (t *ledger) match() {
 	before := t.tracked
 	t.tracked = make(map[string]*tracked, len(t.logs))
 	var unnamed []*partitionLog
@@ -113,7 +133,7 @@ func (t *term) match() {
 	}
 }
 
-func (t *term) attach(p *tracked, l *partitionLog) {
+func (t *ledger) attach(p *tracked, l *partitionLog) {
 	t.tracked[l.name] = p
 	if p.log != l {
 		p.log, p.stamp, p.due = l, stamp{}, true
@@ -124,8 +144,8 @@ func (t *term) attach(p *tracked, l *partitionLog) {
 	}
 }
 
-// aim tells the log which segments the bucket needs no more of.
-func (t *term) aim(p *tracked) {
+// aim tells the log which segments the backup needs no more of.
+func (t *ledger) aim(p *tracked) {
 	next := tail{stored: p.entry}
 	if p.entry != nil {
 		for _, r := range t.lostOf(p) {
@@ -141,6 +161,9 @@ func (t *term) aim(p *tracked) {
 			}
 		}
 	}
+	if t.directory && next.floor == 0 { // it has no jobs that follow the cleaner
+		next.from = 0
+	}
 	next.from = max(next.from, next.floor)
 	if l := p.log; l.tail != nil && l.tail.floor != next.floor {
 		l.pinned = false
@@ -149,7 +172,7 @@ func (t *term) aim(p *tracked) {
 }
 
 // lostOf returns the ranges that the volume has lost and the entry has records of.
-func (t *term) lostOf(p *tracked) (ranges []absence.Range) {
+func (t *ledger) lostOf(p *tracked) (ranges []absence.Range) {
 	if p.entry == nil {
 		return nil
 	}
@@ -184,8 +207,12 @@ func (t *term) idleNotes() map[absence.Log][]absence.Range {
 }
 
 // lostRemedy says how to end the keeping of a range.
-func (t *term) lostRemedy(p *tracked, r absence.Range) string {
-	return fmt.Sprintf("get them back with kaas doctor --repair --from %s, or give them up by removing %s", t.Store, t.notes.LostPath(p.noted(), r))
+func (t *ledger) lostRemedy(p *tracked, r absence.Range) string {
+	giveUp := "give them up by removing " + t.notes.LostPath(p.noted(), r)
+	if t.directory {
+		giveUp = "use a new directory"
+	}
+	return fmt.Sprintf("get them back with kaas doctor --repair --from %s, or %s", t.target, giveUp)
 }
 
 // prepare readies a partition for a cut. It runs beside that of other partitions.
@@ -225,7 +252,7 @@ func (t *term) prepareLog(p *tracked) error {
 }
 
 // purged reports whether a partition that is not on the volume leaves the cut.
-func (t *term) purged(p *tracked) (bool, error) {
+func (t *ledger) purged(p *tracked) (bool, error) {
 	e := p.entry
 	if !slices.ContainsFunc(e.Segments, func(s *bucket.Segment) bool { return s.SizeBytes > 0 }) || t.source.deleted(e.TopicID) {
 		return true, nil
@@ -233,12 +260,22 @@ func (t *term) purged(p *tracked) (bool, error) {
 	return t.notes.Purged(e.TopicID)
 }
 
-func (t *term) errGone(p *tracked) error {
+func (t *ledger) errGone(p *tracked) error {
 	return errors.New("it is not on the volume, and no deletion is recorded; restore its topic, or give it up by creating the empty file " + t.notes.PurgedPath(p.entry.TopicID))
 }
 
+// checkResources refuses to replace a standalone broker's resources by none. It always has its
+// resource journal among them.
+func (t *ledger) checkResources(nodeID int32, files, before []bucket.File) error {
+	isResource := func(f bucket.File) bool { return strings.HasPrefix(f.Path, layout.ResourcesName) }
+	if nodeID >= 0 && !slices.ContainsFunc(files, isResource) && slices.ContainsFunc(before, isResource) {
+		return fmt.Errorf("%s/%s is empty; is it mounted?", t.source.home(), layout.ResourcesName)
+	}
+	return nil
+}
+
 // markStale keeps the entry's last good state.
-func (t *term) markStale(name string, p *tracked, began time.Time) {
+func (t *ledger) markStale(name string, p *tracked, began time.Time) {
 	if p.entry == nil {
 		l := p.log
 		p.entry = &bucket.Partition{TopicID: l.topicID, Index: l.index, LogDir: l.logDir, CleanedTo: -1}
@@ -251,7 +288,7 @@ func (t *term) markStale(name string, p *tracked, began time.Time) {
 		e.SetState(stateAfter(p.failure), sinceMs, fmt.Sprintf("%.1000s", p.failure))
 	}
 	if e.State().Failed() && !before.Failed() && !t.once {
-		t.Logger.Error("the bucket keeps the last good state of a partition, and the backup goes on with the others", "partition", name, "reason", e.StaleReason)
+		t.logger.Error("the bucket keeps the last good state of a partition, and the backup goes on with the others", "partition", name, "reason", e.StaleReason)
 	}
 	if e.Name != p.entry.Name || e.StaleReason != p.entry.StaleReason {
 		p.entry = &e

@@ -55,6 +55,13 @@ func (c *choice) find(cut *bucket.Cut, wanted string) (found bool) {
 			return true
 		}
 	}
+	for _, p := range cut.Partitions { // the backup has kept it when a newer topic took its name
+		if stem, stray := layout.ParseStrayDir(p.Name); stray && !found && p.TopicID.String() == wanted {
+			c.name, _, _ = layout.ParsePartitionDir(stem)
+			c.oldID = p.TopicID
+			return true
+		}
+	}
 	c.trashed = found
 	return found
 }

@@ -1,6 +1,6 @@
-// Package absence records why records are no longer on a volume. A continuous backup follows the volume,
+// Package absence records why records are no longer on a volume. A backup follows the volume,
 // and could not otherwise tell a deletion from a loss. Each note is an empty file below layout.BucketName,
-// which exists only on a volume that has used a bucket. docs/dev/formats/backup.md lists the names.
+// which exists only on a volume that has been backed up. docs/dev/formats/backup.md lists the names.
 //
 // It owns no goroutines and no locks.
 package absence
@@ -9,11 +9,15 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -54,6 +58,32 @@ type Range struct{ From, To int64 }
 
 // Overlaps reports whether r has one of the offsets [from, to).
 func (r Range) Overlaps(from, to int64) bool { return r.From < to && from < r.To }
+
+// Enable makes a volume take notes. The brokers must be able to write them, so only their user
+// or root may create the directory.
+func (n Notes) Enable() error {
+	if enabled, err := n.Volume.Exists(n.Dir); enabled || err != nil {
+		return err
+	}
+	var owner unix.Stat_t
+	name := filepath.Join(filepath.Dir(n.Dir), checkpoint.MetaName)
+	if err := unix.Stat(name, &owner); err != nil {
+		return &fs.PathError{Op: "stat", Path: name, Err: err}
+	}
+	if int(owner.Uid) == os.Geteuid() {
+		return n.Volume.MakeDir(n.Dir)
+	}
+	if os.Geteuid() != 0 {
+		return fmt.Errorf("only user %d, who owns %s, may create %s", owner.Uid, name, n.Dir)
+	}
+	if err := n.Volume.MakeDir(n.Dir); err != nil {
+		return err
+	}
+	if err := os.Chown(n.Dir, int(owner.Uid), int(owner.Gid)); err != nil {
+		return errors.Join(err, os.Remove(n.Dir))
+	}
+	return nil
+}
 
 // Prepare makes the directories of the notes while there is room. A note itself needs no block.
 func (n Notes) Prepare() error {
