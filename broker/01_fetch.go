@@ -1,10 +1,8 @@
 package broker
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -56,7 +54,7 @@ const (
 // whatever max_bytes and partition max_bytes say; the others only when they fit.
 // Unlike Kafka a partition's records end with a whole batch, there are no
 // followers: a request with a replica id is answered 6 (NOT_LEADER_OR_FOLLOWER),
-// and max_bytes is no more than answerBound.
+// and memory or a quota may shorten the response (fetch_shorten.go).
 
 const fetchKey = 1
 
@@ -92,8 +90,9 @@ type fetchOperation struct {
 	follower  bool
 	minBytes  int
 	maxBytes  int
-	shortened bool // maxBytes is answerBound, less than the client takes
 	maxWait   time.Duration
+	// limitBytes is the broker's own limit of records, to which a response is shortened.
+	limitBytes int
 
 	// makesSession: a full request that asks for a session. session is the one
 	// that an incremental request continues, sessionEpoch what its epoch must
@@ -182,19 +181,17 @@ func (b *Broker) handleFetch(request *codec.Request) {
 	defer o.recoverPanic(request.Guard(), b)
 	o.committed = view.IsolationLevel == 1
 	o.follower = view.ReplicaID >= 0
-	quotaBytes := connectionOf(request).quota.MaxFetchBytes()
-	o.maxBytes = int(min(view.MaxBytes, b.Config.FetchMaxBytes, quotaBytes))
-	o.maxBytes = min(o.maxBytes, copyBytes)
-	o.minBytes = min(int(view.MinBytes), o.maxBytes)
+	c := connectionOf(request)
+	o.maxBytes = int(min(view.MaxBytes, b.Config.FetchMaxBytes, c.quota.MaxFetchBytes()))
+	o.minBytes = min(int(view.MinBytes), o.maxBytes, copyBytes)
+	o.limitBytes = min(max(c.quotaLimitBytes(), o.minBytes), copyBytes)
 	o.maxWait = millis.Duration(view.MaxWaitMs)
 	o.parked.Own()
 	if code := o.openSession(&view, session); code != nil {
 		o.respondError(code)
 		return
 	}
-	bound := o.answerBound(quotaBytes < math.MaxInt32)
-	o.maxBytes, o.shortened = min(o.maxBytes, bound), bound < o.maxBytes
-	o.lone = connectionOf(request).isLone(len(o.partitions))
+	o.lone = c.isLone(len(o.partitions))
 	o.resolve()
 	if view.IsolationLevel < 0 || view.IsolationLevel > 1 {
 		// As Kafka, whose IsolationLevel.forId throws when there is something to read.
@@ -205,7 +202,7 @@ func (b *Broker) handleFetch(request *codec.Request) {
 			}
 		}
 	}
-	if connectionOf(request).FollowsEarlyAck(request) {
+	if c.FollowsEarlyAck(request) {
 		o.startWhenVisible()
 		return
 	}
@@ -367,13 +364,9 @@ func (o *fetchOperation) satisfied() bool {
 func (o *fetchOperation) collect(blocking bool) (cold bool) {
 	o.readable, o.available, o.urgent, o.waitable, o.downloads = 0, 0, false, false, false
 	o.aborted = o.aborted[:0]
-	left, first, cut := max(o.maxBytes, 0), true, false
-	at, turn := o.leader()
-	for range o.partitions {
-		p := &o.partitions[at]
-		if at++; at == len(o.partitions) {
-			at = 0
-		}
+	left, first, bufferedBytes := max(o.maxBytes, 0), true, 0
+	for i := range o.partitions {
+		p := &o.partitions[i]
 		p.reset()
 		if p.refused != nil {
 			p.code = p.refused.Code
@@ -383,7 +376,7 @@ func (o *fetchOperation) collect(blocking bool) (cold bool) {
 		o.waitable = true
 		maxBytes := min(left, int(max(p.maxBytes, 0)))
 		err := p.read(o, maxBytes, first, blocking)
-		if errors.Is(err, logstore.ErrWouldBlock) || err == nil && !blocking && p.slice.Len > 0 && !o.broker.data.resident(&p.slice) {
+		if errors.Is(err, logstore.ErrWouldBlock) {
 			o.releaseSlices()
 			return true
 		}
@@ -394,11 +387,11 @@ func (o *fetchOperation) collect(blocking bool) (cold bool) {
 		o.downloads = o.downloads || p.download != nil
 		p.available = p.counts(o, maxBytes, first)
 		o.available += p.available
-		cut = cut || left < int(p.maxBytes) && p.code == 0 && p.hasMore(first)
 		if n := p.slice.Len; n > 0 {
-			first, turn = false, cmp.Or(turn, p.state.Serial)
+			first = false
 			o.readable += n
-			if !o.shortened && p.slice.More() && left <= int(p.maxBytes) {
+			bufferedBytes += len(p.slice.Buffered())
+			if p.slice.More() && left <= int(p.maxBytes) {
 				// The answer is full: Kafka fills what is left with a part of the next batch. The other
 				// partitions would each be looked into for a batch that hardly ever fits.
 				n = left
@@ -406,14 +399,28 @@ func (o *fetchOperation) collect(blocking bool) (cold bool) {
 			left = max(left-n, 0)
 		}
 	}
-	if !cut || !o.shortened {
-		turn = 0
+	limitBytes := o.limitBytes
+	if copyBytes := fetchreply.CopyLimitBytes(o.request); bufferedBytes > copyBytes {
+		limitBytes = min(limitBytes, copyBytes) // records from the logs' tails are copied
 	}
-	connectionOf(o.request).fetchTurn.Store(turn)
+	if o.readable > limitBytes && o.shorten(limitBytes, blocking) || !blocking && !o.resident() {
+		o.releaseSlices()
+		return true
+	}
 	if blocking && !o.broker.data.copiesRecords {
 		o.populate()
 	}
 	return false
+}
+
+// resident reports whether all records of the response are in memory.
+func (o *fetchOperation) resident() bool {
+	for i := 0; o.readable > 0 && i < len(o.partitions); i++ {
+		if s := &o.partitions[i].slice; s.Len > 0 && !o.broker.data.resident(s) {
+			return false
+		}
+	}
+	return true
 }
 
 // counts is what a read within maxBytes counts towards min_bytes. Whole batches hardly ever add up to a bound, and no wait would

@@ -222,40 +222,6 @@ func TestFetchMaxBytesOfTheBrokerBinds(t *testing.T) {
 	}
 }
 
-// An answer has what the socket takes at once, or all that one partition asks for. A larger min_bytes lifts the bound.
-func TestFetchAnswerIsBounded(t *testing.T) {
-	testutil.SkipIfShort(t)
-	t.Parallel()
-	const batchBytes, batches = 100_000, 12 // in each of three partitions
-	for _, c := range []struct {
-		sendBuffer, partitionMax, minBytes int32
-		most                               int
-	}{
-		{640 << 10, 1 << 20, 1, 1 << 20},
-		{100 << 10, 1 << 20, 1, 1 << 20},
-		{1280 << 10, 1 << 20, 1, 2 << 20},
-		{512 << 10, 2 << 20, 1, 2 << 20},
-		{512 << 10, 1 << 20, 1 << 20, 1 << 20},
-		{512 << 10, 1 << 20, 2 << 20, 50 << 20},
-		{-1, 1 << 20, 1, 50 << 20},
-	} {
-		b := newDataBroker(t, testTopics{"t": 3}, func(config *config.Broker) { config.SocketSendBufferBytes = c.sendBuffer })
-		for p := range int32(3) {
-			for range batches {
-				put(t, b, "t", p, strings.Repeat("b", batchBytes))
-			}
-		}
-		got := fetchNow(t, b, fetchSpec{version: 12, topic: "t", partitions: map[int32]int64{0: 0, 1: 0, 2: 0}, epoch: -1, minBytes: c.minBytes, partitionMax: c.partitionMax})
-		bytes := 0
-		for _, p := range got.Topics[0].Partitions {
-			bytes += len(p.RecordBatches)
-		}
-		if least := min(c.most-3*(batchBytes+100), 3*10*batchBytes); bytes > c.most || bytes < least {
-			t.Errorf("%+v: %d bytes", c, bytes)
-		}
-	}
-}
-
 func TestFetchInsideABatch(t *testing.T) {
 	t.Parallel()
 	b := newDataBroker(t, testTopics{"t": 1})
@@ -608,25 +574,12 @@ func TestWhatFillsAnAnswer(t *testing.T) {
 	}{
 		"max_bytes":           {900_000, 1 << 20, false},
 		"partition_max_bytes": {1 << 20, 900_000, true},
-		"the broker's own":    {50 << 20, 1 << 20, true},
+		"the usual limits":    {50 << 20, 1 << 20, true},
 	} {
 		spec := fetchSpec{version: 12, topic: "t", partitions: map[int32]int64{0: 0, 1: 0}, epoch: -1, maxBytes: c.maxBytes, partitionMax: c.partitionMax}
 		got := fetchNow(t, b, spec).Topics[0].Partitions
 		if values, _ := valuesOf(t, got[0].RecordBatches); len(values) != 2 || len(got[1].RecordBatches) > 0 != c.behind {
 			t.Errorf("%s: %d records of the first partition, %d bytes of the second", bound, len(values), len(got[1].RecordBatches))
-		}
-	}
-}
-
-// Who has to name many partitions gets more for it.
-func TestAnswerBoundGrowsWithPartitions(t *testing.T) {
-	t.Parallel()
-	b := newDataBroker(t, nil)
-	for partitions, want := range map[int]int{1: 1 << 20, 128: 1 << 20, 512: 4 << 20, 10_000: 8 << 20} {
-		o := fetchOperation{broker: b, partitions: make([]fetchPartition, partitions)}
-		o.request = &codec.Request{Session: &testConnection().Session}
-		if got, withQuota := o.answerBound(false), o.answerBound(true); got != want || withQuota != 1<<20 {
-			t.Errorf("%d partitions: %d bytes, want %d; %d with a quota", partitions, got, want, withQuota)
 		}
 	}
 }
@@ -663,7 +616,6 @@ func TestFullAnswerWaitsNoLonger(t *testing.T) {
 	}{
 		"partition_max_bytes": {900_000, 50 << 20, 900_000, []int32{0, 0, 0}},
 		"max_bytes":           {900_000, 900_000, 1 << 20, []int32{0, 0, 1}},
-		"the broker's own":    {1 << 20, 50 << 20, 1 << 20, []int32{0, 1, 1}},
 	} {
 		b := newDataBroker(t, testTopics{"t": 2})
 		request := fetchOf(t, b, fetchSpec{version: 12, topic: "t", partitions: map[int32]int64{0: 0, 1: 0}, epoch: -1, maxWait: 600_000,

@@ -86,6 +86,18 @@ func TestShareFetchBounds(t *testing.T) {
 	a.fetch(0).is("")
 }
 
+func TestShareFetchDividesMaxBytes(t *testing.T) {
+	f := newShareFixture(t, 3)
+	for range 6 {
+		f.produce(0, 1, 50_000)
+		f.produce(2, 1, 50_000)
+	}
+	a := f.consumer("a")
+	r := a.fetchRequest(100)
+	r.MaxBytes = 220_000
+	a.start(r).is("p0 0-1#1 [0-0] [1-1] p1 p2 0-1#1 [0-0] [1-1]")
+}
+
 // A read is sized by earlier records, and must grow when later ones are larger.
 func TestShareFetchOfGrowingRecords(t *testing.T) {
 	f := newShareFixture(t, 1)

@@ -43,8 +43,7 @@ func dataAnswers(t *testing.T, brokers [2]*harness.Broker) {
 }
 
 // dataSettings: nothing is compacted, and no session is evicted, while it is compared.
-var dataSettings = []string{"log.cleaner.backoff.ms=86400000", "max.incremental.fetch.session.cache.slots=100000",
-	"socket.send.buffer.bytes=-1"} // kaas answers with not much more than fits in there
+var dataSettings = []string{"log.cleaner.backoff.ms=86400000", "max.incremental.fetch.session.cache.slots=100000"}
 
 const dataSteps = 80
 

@@ -14,7 +14,7 @@ import (
 	"kaas/meta/config"
 )
 
-func TestFetchResponsesGrowOnlyForDistantConsumers(t *testing.T) {
+func TestFetchResponsesHaveAllPartitionsOnEveryPath(t *testing.T) {
 	t.Parallel()
 	const partitions, records, valueBytes = 8, 240, 100_000
 	for name, c := range map[string]struct {
@@ -23,10 +23,10 @@ func TestFetchResponsesGrowOnlyForDistantConsumers(t *testing.T) {
 		quota                 float64
 		leastBytes, mostBytes int // of the largest response
 	}{
-		"distant":    {leastBytes: 3 << 20, mostBytes: 8 << 20},
-		"local":      {isLocal: true, mostBytes: 1 << 20},
-		"configured": {settings: []string{"socket.send.buffer.bytes=655360"}, mostBytes: 1 << 20},
-		"quota":      {quota: 20 << 20, leastBytes: 3 << 19, mostBytes: 2 << 20},
+		"distant":    {leastBytes: 7 << 20, mostBytes: 8 << 20},
+		"local":      {isLocal: true, leastBytes: 7 << 20, mostBytes: 8 << 20},
+		"configured": {settings: []string{"socket.send.buffer.bytes=102400"}, leastBytes: 7 << 20, mostBytes: 8 << 20},
+		"quota":      {quota: 6 << 20, leastBytes: 5 << 20, mostBytes: 6 << 20},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -71,12 +71,18 @@ func TestFetchResponsesGrowOnlyForDistantConsumers(t *testing.T) {
 				from = link.Server
 			}
 			consumer := connect(from, kgo.ConsumeTopics("t"), kgo.ClientID("consumer"))
-			largest := 0
+			largest, widest := 0, 0
 			for left := records; left > 0; {
 				fetches := consumer.PollFetches(ctx) // one response, as there is one broker
 				testutil.Must(t, fetches.Err())
 				left -= fetches.NumRecords()
 				largest = max(largest, fetches.NumRecords()*valueBytes)
+				withRecords := map[int32]bool{}
+				fetches.EachRecord(func(r *kgo.Record) { withRecords[r.Partition] = true })
+				widest = max(widest, len(withRecords))
+			}
+			if widest != partitions {
+				t.Errorf("no response has records of more than %d partitions", widest)
 			}
 			if largest < c.leastBytes || largest > c.mostBytes {
 				t.Errorf("the largest response has %d bytes, want %d to %d", largest, c.leastBytes, c.mostBytes)

@@ -6,11 +6,22 @@ import (
 
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
+	"kaas/internal/base/limits"
 	"kaas/logstore"
 )
 
 // minCopyBytes is the least that CopyMemory.Reserve sets aside for records.
 const minCopyBytes = 32 << 10
+
+// CopyLimitBytes returns how many bytes of records one response may copy. It leaves memory for the
+// responses of seven more consumers.
+func CopyLimitBytes(r *codec.Request) int {
+	const leastBytes, consumers = 1 << 20, 8
+	if r.Answers == nil {
+		return limits.NetworkFetchBytes
+	}
+	return int(min(max(r.Answers.LimitBytes/consumers, leastBytes), limits.NetworkFetchBytes))
+}
 
 // CopyMemory gets the memory into which one connection's fetches copy records from a network volume.
 //

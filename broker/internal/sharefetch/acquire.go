@@ -48,6 +48,7 @@ func (o *operation) collect(blocking, due bool) (cold bool) {
 			return cold
 		}
 	}
+	o.partitionBytes = o.evenBytes()
 	for i := range o.fetches {
 		p := &o.fetches[i]
 		if p.code != nil || len(p.acquired) > 0 {
@@ -73,6 +74,26 @@ func (o *operation) collect(blocking, due bool) (cold bool) {
 	}
 	return false
 }
+
+// evenBytes divides max_bytes among the partitions that have records, so that the first one does not
+// take it all (Kafka: PartitionMaxBytesStrategy).
+func (o *operation) evenBytes() int {
+	ready := 0
+	for i := 0; len(o.fetches) > 1 && i < len(o.fetches); i++ {
+		p := &o.fetches[i]
+		if p.code != nil || len(p.acquired) > 0 {
+			continue
+		}
+		plan, ok := p.share.planRead(o, false)
+		if ok && plan.offset < served.VisibleEnd(p.partition.Log, isolationOf(&o.config)) {
+			ready++
+		}
+	}
+	return max(o.maxBytes/max(ready, 1), 1)
+}
+
+// readLimitBytes is the most that one partition gives, unless its first batch is larger.
+func (o *operation) readLimitBytes() int { return min(o.partitionBytes, o.maxBytes) }
 
 // attach gives p its share partition, or an error.
 func (o *operation) attach(p *item) {
@@ -183,7 +204,7 @@ func (sp *sharePartition) planRead(o *operation, reserve bool) (plan readPlan, o
 	plan.horizon = sp.machine.Horizon(plan.offset, o.wants.MaxRecords)
 	// The estimate has an eighth to spare, and a batch at each end.
 	estimate := (plan.horizon-plan.offset+1)*sp.recordBytes*9/8 + 2*sp.batchBytes
-	plan.bytes = int(min(max(estimate, minReadBytes), int64(o.maxBytes)))
+	plan.bytes = int(min(max(estimate, minReadBytes), int64(o.readLimitBytes())))
 	return plan, true
 }
 
@@ -280,10 +301,10 @@ func (o *operation) read(p *item, plan readPlan, found *foundBatches, blocking b
 			return err
 		}
 		reached, err := found.walk(log, &p.slice, plan, !blocking)
-		if err != nil || reached || !more || plan.bytes >= o.maxBytes {
+		if err != nil || reached || !more || plan.bytes >= o.readLimitBytes() {
 			return err
 		}
-		plan.bytes = min(4*max(plan.bytes, p.slice.Len), o.maxBytes)
+		plan.bytes = min(4*max(plan.bytes, p.slice.Len), o.readLimitBytes())
 		p.releaseRecords()
 	}
 }

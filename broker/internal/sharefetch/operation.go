@@ -69,6 +69,8 @@ type operation struct {
 	wants              sharepartition.Fetch
 	minBytes, maxBytes int
 	maxWait            time.Duration
+	// partitionBytes is each partition's part of maxBytes.
+	partitionBytes int
 	// recordBytes and ranges count the records and their acquired ranges in the response.
 	recordBytes, ranges int
 	// urgent is set if the response should leave even without records.

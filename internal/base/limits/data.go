@@ -9,12 +9,6 @@ const (
 	// Kafka's largest clusters have about 10,000 partitions per broker, and a replica fetches all of
 	// them in one request.
 	FetchPartitions = 100_000
-	// FetchAnswerBytes is the usual maximum of record bytes in one Fetch response. A response is
-	// larger if a single partition, min_bytes or a fetch of many partitions needs more, if the
-	// socket's send buffer takes more at once, or if the client is distant.
-	//
-	// Lagging consumers fetch again. Larger responses cost more CPU time per byte.
-	FetchAnswerBytes = 1 << 20
 	// ProducePartitions is the maximum number of partitions in one Produce request.
 	//
 	// All are appended on the event loop, to keep the connection's order. A client's default request

@@ -4,7 +4,7 @@ package docs
 // described by the first paragraph of its comment. The page leaves out all other constants.
 var limitSections = []struct{ title, names string }{
 	{"Requests and responses", `RequestEntries StringBytes DataNameBytes ProducePartitions
-		ProduceTimeoutFloor FetchPartitions FetchAnswerBytes NetworkFetchBytes
+		ProduceTimeoutFloor FetchPartitions NetworkFetchBytes
 		MarkersPerRequest AnswerBytes AnswerUnreadMs`},
 	{"Connections", `NetInFlightPerConnection OutboundBytes NetOutboundStallMs NetHalfClosedMs
 		QuotaThrottleMaxMs`},
