@@ -57,8 +57,6 @@ type connection struct {
 	observer *observer.Observer
 	// fetches are those that are parked; they end with the connection.
 	fetches purgatory.ConnectionList
-	// fetchTurn is that of the partition that led its last answer, if the broker's bound cut that; else 0. Writer: who owns a fetch.
-	fetchTurn atomic.Uint64
 	// transactionalID of its last transactional produce.
 	transactionalID string
 	shareState      sharefetch.ConnState
@@ -113,7 +111,7 @@ func (b *Broker) OnOpen(c *netio.Conn) {
 // OnClose is called on the connection's event loop, once. Requests under way go
 // on; their replies are dropped by netio. Parked fetches end here: nobody waits
 // for them any more. What OnFrame refused netio has logged; what a handler failed
-// is logged here.
+// is logged here. Frames that had arrived may still follow; see givenUp.
 func (b *Broker) OnClose(c *netio.Conn, err error) {
 	state, opened := c.Context.(*connection)
 	if !opened {
@@ -151,7 +149,7 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 		b.authenticated(state)
 	}
 	switch {
-	case state.sasl.Failed():
+	case state.sasl.Failed(), state.sasl.Raw() && state.closed.Load():
 		frame.Release()
 		return nil
 	case state.sasl.Raw():
@@ -163,6 +161,10 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 		frame.Release()
 		b.refused("malformed")
 		return err
+	}
+	if state.givenUp(header.Key) {
+		frame.Release()
+		return nil
 	}
 	if err := state.sasl.Check(header.Key, receivedAt); err != nil {
 		frame.Release()

@@ -78,10 +78,13 @@ func (b *Broker) postpone(r *codec.Request) {
 	})
 }
 
-// dropIfClosed ends a request that has waited if its client is gone. A Produce stays, because a
-// producer with acks=0 may close its connection without waiting.
+// givenUp reports whether a request that has not started is dropped because its client is gone. A
+// Produce stays, because a producer with acks=0 may close its connection without waiting.
+func (c *connection) givenUp(key int16) bool { return key != produceKey && c.closed.Load() }
+
+// dropIfClosed ends a request that has waited, if it is given up.
 func (c *connection) dropIfClosed(r *codec.Request) bool {
-	if !c.closed.Load() || r.Key == produceKey {
+	if !c.givenUp(r.Key) {
 		return false
 	}
 	r.Sink.Drop()

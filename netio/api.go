@@ -103,5 +103,6 @@ type Handler interface {
 	// need not be done for each of them, or before they are answered, is done here. It may come after OnClose.
 	OnFramesEnd(c *Conn)
 	// OnClose is called once for each OnOpen. Slots that are still open stay usable: what they get is released.
+	// If the peer has gone, OnFrame may follow, for requests that had arrived before.
 	OnClose(c *Conn, err error)
 }

@@ -3,7 +3,6 @@ package netio
 import (
 	"crypto/tls"
 	"errors"
-	"io"
 	"net/netip"
 	"sync/atomic"
 	"time"
@@ -55,7 +54,10 @@ type Conn struct {
 	jobs           delay.Inbox  // see jobs.go
 	handedOver     bool         // a frame, since the last OnFramesEnd
 	reading        bool         // the engine reads; false while paused or muted
-	halfClosed     bool         // the peer sends nothing more, and gets the replies that it is owed
+	halfClosed     bool         // the peer sends nothing more; see peer_end.go
+	unread         bool         // it is half closed, and bytes are left in the socket
+	abandoned      bool         // no response can leave, and the handler has had OnClose
+	finishing      bool         // its peer had ended when Drain began
 	refused        bool         // a malformed request came: nothing more is parsed
 	prompt         bool         // see lanePrompt
 	awaitingMemory bool         // frame waits for memory
@@ -240,22 +242,6 @@ func (c *Conn) shutGently(reason error) {
 	}
 }
 
-// halfClose is called when the peer has ended its sending side. As in Kafka, which does not look at a connection while it
-// owes it a reply, the requests before the end are answered; false: there are none. Owner only.
-func (c *Conn) halfClose() bool {
-	if c.isEnding() || c.head == nil && c.rest == nil || c.socket.detach() != nil {
-		return false
-	}
-	c.halfClosed = true
-	c.reading = false
-	if c.rest == nil {
-		c.releaseInbound() // a frame that will never be whole
-	}
-	c.lingerTimer = time.AfterFunc(limits.NetHalfClosedMs*time.Millisecond, func() { c.Close(errHalfClosed) })
-	c.schedule()
-	return true
-}
-
 // closed ends the connection's life: called exactly once by the engine, whoever closed. Everything that the connection
 // holds is released; slots with handlers become orphans.
 func (c *Conn) closed(reason error) {
@@ -279,9 +265,14 @@ func (c *Conn) closed(reason error) {
 	c.endTuning()
 	c.releasePath()
 	c.server.quota.leave(c.listener, c.remote.Addr())
-	c.server.config.Handler.OnClose(c, reason)
+	if !c.abandoned {
+		c.server.config.Handler.OnClose(c, reason)
+	}
 	c.jobs.Close()
 	c.runPosted()
+	if c.finishing {
+		c.server.finishing.Add(-1)
+	}
 }
 
 // turn is the owner's work for a connection that was scheduled: whatever happened since, it is found in the state.
@@ -298,6 +289,7 @@ func (c *Conn) turn() {
 	}
 	if c.writable.Swap(false) {
 		c.blocked = false
+		c.growUnsent()
 	}
 	if c.awaitingMemory && c.claim.granted.Swap(false) {
 		c.useClaim()
@@ -310,8 +302,8 @@ func (c *Conn) turn() {
 	if c.hasPosted.Load() {
 		c.runPosted()
 	}
-	if c.halfClosed && c.head == nil && c.rest == nil && !c.isEnding() {
-		c.shut(io.EOF)
+	if c.halfClosed && !c.isEnding() {
+		c.finishHalfClosed()
 	}
 }
 
@@ -327,13 +319,13 @@ func (c *Conn) mayTakeFrame() bool {
 		c.inFlight < c.server.config.MaxInFlightPerConnection &&
 		c.mayOweMore() &&
 		c.backlog.Load() < netBacklogBytes &&
-		!c.muted() &&
-		!c.server.draining.Load()
+		(c.finishing || !c.muted()) &&
+		!c.stopsForDrain()
 }
 
 // mayRead also lets a frame finish that has reserved memory, which others may be waiting for.
 func (c *Conn) mayRead() bool {
-	return c.mayTakeFrame() || c.hasFrameMemory() && !c.server.draining.Load()
+	return c.mayTakeFrame() || c.hasFrameMemory() && !c.stopsForDrain()
 }
 
 // mayOweMore bounds replies that wait, of this connection and of its loop: a loop over its bound reads only from
@@ -394,7 +386,7 @@ func (c *Conn) adjustReading() {
 func (c *Conn) expire(nowMs, maxIdleMs, stallMs int64) {
 	quiet := nowMs - c.lastActiveMs
 	switch {
-	case c.head == nil && (c.awaitingMemory || c.holds.Load() > 0):
+	case c.head == nil && (c.awaitingMemory || c.holds.Load() > 0 || c.halfClosed):
 		c.lastActiveMs = nowMs // the broker keeps it waiting
 	case c.head == nil:
 		if maxIdleMs > 0 && quiet > maxIdleMs {

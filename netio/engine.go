@@ -215,7 +215,7 @@ func (e *engine) OnClose(raw gnet.Conn, err error) gnet.Action {
 		return gnet.None
 	}
 	c.loop.byFD[c.gnet.fd] = nil
-	if !(isEnd(err) && c.halfClose()) {
+	if !c.halfClose(err) {
 		c.server.writable.forget(c)
 		c.closed(err)
 	}

@@ -105,10 +105,3 @@ func (c *Conn) unreadBytes() int {
 	}
 	return bytes
 }
-
-// peerEnded says whether the peer's FIN has arrived, even behind unread bytes.
-func (c *Conn) peerEnded() bool {
-	asked := [1]unix.PollFd{{Fd: int32(c.gnet.fd), Events: unix.POLLRDHUP}}
-	n, err := unix.Poll(asked[:], 0)
-	return err == nil && n > 0
-}

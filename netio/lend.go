@@ -48,7 +48,7 @@ func (c *Conn) sendForLoop(l *loop, sequence uint64) bool {
 		return false // the loop has sent the reply meanwhile, and the connection may have left it
 	}
 	// A connection that is not read waits for its turn to be read again, or closed.
-	if c.inFlight != 1 || !c.reading || c.blocked || c.isEnding() {
+	if c.inFlight != 1 || !c.reading || c.blocked || c.abandoned || c.isEnding() {
 		return false
 	}
 	s := c.head
@@ -61,7 +61,7 @@ func (c *Conn) sendForLoop(l *loop, sequence uint64) bool {
 	if sent > 0 {
 		c.sent(sent)
 	}
-	if err != nil && err != errWouldBlock {
+	if err != nil && err != errWouldBlock && !c.isBroken() { // if it is, the loop's send fails too
 		c.Close(fmt.Errorf("send: %w", err))
 	}
 	return c.head == nil

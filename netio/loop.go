@@ -76,6 +76,7 @@ type loop struct {
 	socketsLimited bool  // some socket has a portion
 
 	lastTickMs int64 // of the server's clock
+	drained    bool  // finishEnded has run
 
 	outboundBytes atomic.Int64 // of replies that were ended and have not left, all connections; by who ends them and the loop
 
@@ -185,6 +186,9 @@ func (l *loop) serve() {
 		if l.tick.Load() && l.tick.Swap(false) {
 			l.expireIdle()
 			l.measureSockets()
+			if !l.drained && l.server.draining.Load() {
+				l.finishEnded()
+			}
 			if l.server.ending.Load() {
 				l.endAll()
 			}
@@ -284,6 +288,9 @@ func (l *loop) expireIdle() {
 	for c := l.first; c != nil; {
 		following := c.following // expire may remove c
 		c.shrinkIfIdle(l.lastTickMs)
+		if c.head == nil {
+			c.setExtraUnsent(0)
+		}
 		c.expire(now, maxIdleMs, stallMs)
 		c = following
 	}

@@ -73,7 +73,7 @@ func (s *Server) awaitLeaving(c *Conn, from *loop) (left bool, err error) {
 		var ended bool
 		var leaveErr error
 		err := from.engine.run(func() {
-			ended = c.isEnding() || c.halfClosed
+			ended = c.isEnding() || c.halfClosed || c.abandoned
 			if !ended {
 				left, leaveErr = from.release(c)
 			}

@@ -21,6 +21,10 @@ func (c *Conn) flush() {
 	if c.blocked || c.isEnding() {
 		return
 	}
+	if c.abandoned {
+		c.discardResponses()
+		return
+	}
 	c.checkSocketMemory()
 	c.sendShare()
 	if c.corked && !c.isClosed {
@@ -99,7 +103,7 @@ func (c *Conn) sendSome() (sent int, more bool) {
 		if err == unix.EFAULT || err == unix.EIO {
 			c.readFailed()
 		}
-		c.shut(fmt.Errorf("send: %w", err))
+		c.sendFailed(fmt.Errorf("send: %w", err))
 		return sent, false
 	}
 	if sent == total {

@@ -39,10 +39,14 @@ type Server struct {
 
 	handshakes handshakes
 
-	lastID   atomic.Uint64
-	nowMs    atomic.Int64 // coarse clock of the janitor, for idleness only
-	ending   atomic.Bool  // Close was called: connections end
-	draining atomic.Bool  // no further request is read
+	lastID    atomic.Uint64
+	nowMs     atomic.Int64 // coarse clock of the janitor, for idleness only
+	ending    atomic.Bool  // Close was called: connections end
+	draining  atomic.Bool  // no further request is read
+	drainOnce sync.Once
+	// finishing counts the connections that Drain reads to their end, and the loops that have not
+	// looked for theirs yet.
+	finishing atomic.Int64
 
 	accepted    atomic.Int64 // connections that were opened
 	refusedByIP atomic.Int64 // closed at once: max.connections.per.ip
@@ -255,14 +259,21 @@ func (s *Server) closeListeners() error {
 }
 
 // Drain reads no further requests, on any connection, and waits until every reply that is owed has been handed to the
-// system. Requests that are half read are forgotten.
+// system. Requests that are half read are forgotten. Only a connection whose peer has ended is read to its end.
 func (s *Server) Drain(ctx context.Context) error {
-	s.draining.Store(true)
+	s.drainOnce.Do(func() {
+		s.finishing.Add(int64(len(s.loops)))
+		s.draining.Store(true)
+		for _, l := range s.loops {
+			l.tick.Store(true)
+			l.wake()
+		}
+	})
 	const pause = 2 * time.Millisecond
 	ticker := time.NewTicker(pause)
 	defer ticker.Stop()
 	for {
-		owed := int64(0)
+		owed := s.finishing.Load()
 		for _, l := range s.loops {
 			owed += l.openSlots.Load()
 		}

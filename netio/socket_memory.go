@@ -32,9 +32,9 @@ type socketMemory struct {
 	calmReviews int
 	// tuned counts the sockets whose receive buffers the kernel may enlarge.
 	tuned atomic.Int64
-	// windows and responses are granted to distant connections. Each is as large as the share.
-	windows, responses allowance
-	distantSendBytes   int // see distantSendBufferBytes; immutable
+	// windows and unsent are granted to distant connections.
+	windows, unsent  allowance
+	distantSendBytes int // see distantSendBufferBytes; immutable
 }
 
 const (

@@ -19,36 +19,25 @@ import (
 //   - The send buffer is the largest that the system allows (distantSendBufferBytes). Its size
 //     takes no memory: the congestion window limits the bytes in flight, and TCP_NOTSENT_LOWAT those
 //     that wait. SO_SNDBUF ends the kernel's tuning, so no socket inherits it from the listener.
-//   - Responses grow with the congestion window (Conn.ResponseBytes).
+//   - TCP_NOTSENT_LOWAT grows with the congestion window while large responses leave (growUnsent).
 //   - The receive window is granted in bytes (socket_window.go).
 //
 // A proxy ends the TCP connection, so the path behind it is invisible, and its clients count as
 // near. A pause between requests could not tell them from slow clients on this machine.
-const (
-	// distantRoundTrip lets a default Linux's largest fixed buffer carry more than 10 Gbit/s.
-	distantRoundTrip = 250 * time.Microsecond
+//
+// distantRoundTrip lets a default Linux's largest fixed buffer carry more than 10 Gbit/s.
+const distantRoundTrip = 250 * time.Microsecond
 
-	// A consumer asks again only when it has the whole response, so the path is idle for one round
-	// trip in responseWindows + 1.
-	responseWindows = 16
-	// responseTime keeps a response on a slow path far from the client's request timeout.
-	responseTime = 2 * time.Second
-	// responseBytesPerMs of round trip keep a short path busy at 1 GB/s. Its congestion window can be
-	// far larger than it needs, and small responses cost less CPU.
-	responseBytesPerMs = 8 << 20
-	// responseReview is how long a response size holds while the handler asks for no more.
-	responseReview = time.Second
-)
+// unsentParts divides the Sockets share for the allowance of growUnsent.
+const unsentParts = 4
 
 // distantPath is the state of a distant connection. Owner: the connection's event loop.
 type distantPath struct {
 	// unsentBytes is the least TCP_NOTSENT_LOWAT, and 0 with a configured send buffer. It keeps a
 	// peer that never read from holding more than a near one does.
 	unsentBytes int
-
-	responseBytes int64 // taken from socketMemory.responses
-	reviewedAt    time.Time
-	ackedBytes    uint64 // at that time
+	// extraUnsentBytes is added to that, and taken from socketMemory.unsent.
+	extraUnsentBytes int64
 
 	grantsWindow  bool  // the receive buffer is not fixed
 	windowBytes   int64 // taken from socketMemory.windows
@@ -129,52 +118,36 @@ func leastRoundTrip(fd int) time.Duration {
 	return time.Duration(info.Min_rtt) * time.Microsecond
 }
 
-// ResponseBytes returns how large a response should be to keep the connection's path busy, within
-// the memory for that. It is 0 for a near peer and with a fixed send buffer. wantsMore says that
-// the last response was cut for its size; without that there is at most one system call a second.
-// Owner only.
-func (c *Conn) ResponseBytes(wantsMore bool) int {
-	if c.kernel.path == nil {
-		return 0
-	}
-	return c.sizeResponses(wantsMore)
-}
-
-func (c *Conn) sizeResponses(wantsMore bool) int {
+// growUnsent lets one more congestion window wait in a distant socket, because the path runs empty
+// if the event loop has to refill the socket several times in a round trip. It is called when a full
+// socket takes bytes again.
+func (c *Conn) growUnsent() {
 	p, m := c.kernel.path, &c.server.sockets
-	isDue := wantsMore || p.responseBytes > 0 && time.Since(p.reviewedAt) >= responseReview
-	if !isDue || p.unsentBytes == 0 || c.isClosed {
-		return int(p.responseBytes)
+	if p == nil || p.unsentBytes == 0 {
+		return
 	}
 	info, err := unix.GetsockoptTCPInfo(c.gnet.fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	if err != nil {
 		c.server.memoryFaults.warn("cannot read the congestion window of a socket", "error", err)
-		return int(p.responseBytes)
+		return
 	}
-	bytes := min(responseBytesFor(info), m.responses.most(p.responseBytes, m.share.LimitBytes()))
-	if !wantsMore { // a consumer that has caught up gives back what it does not use
-		bytes = min(bytes, p.responseBytes, 2*int64(info.Bytes_acked-p.ackedBytes))
-	}
-	if bytes != p.responseBytes {
-		m.responses.set(&p.responseBytes, bytes)
+	windowBytes := int64(info.Snd_cwnd) * int64(info.Snd_mss)
+	c.setExtraUnsent(min(windowBytes, m.unsent.most(p.extraUnsentBytes, m.share.LimitBytes()/unsentParts)))
+}
+
+// setExtraUnsent replaces what growUnsent has granted. It does nothing for a near peer.
+func (c *Conn) setExtraUnsent(bytes int64) {
+	if p := c.kernel.path; p != nil && bytes != p.extraUnsentBytes {
+		c.server.sockets.unsent.set(&p.extraUnsentBytes, bytes)
 		c.limitUnsent()
 	}
-	p.reviewedAt, p.ackedBytes = time.Now(), info.Bytes_acked
-	return int(bytes)
 }
 
-func responseBytesFor(info *unix.TCPInfo) int64 {
-	windows := min(responseWindows, responseTime.Microseconds()/int64(max(info.Rtt, 1)))
-	windowBytes := int64(info.Snd_cwnd) * int64(info.Snd_mss)
-	return min(windows*windowBytes, int64(info.Min_rtt)*responseBytesPerMs/1000)
-}
-
-// limitUnsent sets TCP_NOTSENT_LOWAT. A large response may wait in the socket in part, because the
-// path runs empty if the event loop has to refill the socket several times in a round trip.
+// limitUnsent sets TCP_NOTSENT_LOWAT.
 func (c *Conn) limitUnsent() {
 	bytes := int(c.kernel.portionBytes) // 0: no limit
 	if p := c.kernel.path; p != nil && p.unsentBytes > 0 {
-		usual := p.unsentBytes + int(min(p.responseBytes/4, 1<<30))
+		usual := p.unsentBytes + int(min(p.extraUnsentBytes, 1<<30))
 		bytes = min(cmp.Or(bytes, usual), usual)
 	}
 	c.setOption(unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes)
@@ -183,7 +156,7 @@ func (c *Conn) limitUnsent() {
 // releasePath gives back what a closed connection was granted.
 func (c *Conn) releasePath() {
 	if p := c.kernel.path; p != nil {
-		c.server.sockets.responses.set(&p.responseBytes, 0)
+		c.server.sockets.unsent.set(&p.extraUnsentBytes, 0)
 		c.server.sockets.windows.set(&p.windowBytes, 0)
 	}
 }

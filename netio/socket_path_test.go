@@ -41,8 +41,8 @@ func startDistant(t *testing.T, link *delaylink.Link, shareBytes int64, change f
 		return nil
 	}}
 	t.Cleanup(func() {
-		if m := &s.sockets; m.windows.takenBytes.Load() != 0 || m.responses.takenBytes.Load() != 0 {
-			t.Errorf("closed connections hold %d and %d bytes", m.windows.takenBytes.Load(), m.responses.takenBytes.Load())
+		if m := &s.sockets; m.windows.takenBytes.Load() != 0 || m.unsent.takenBytes.Load() != 0 {
+			t.Errorf("closed connections hold %d and %d bytes", m.windows.takenBytes.Load(), m.unsent.takenBytes.Load())
 		}
 	})
 	m := budget.Budget{Sockets: budget.NewShare("sockets", shareBytes)}
@@ -92,8 +92,6 @@ func (s *distantServer) option(conn net.Conn, level, option int) int {
 	})
 }
 
-func wantsMore(c *Conn) int { return c.ResponseBytes(true) }
-
 func TestFixedSendBuffer(t *testing.T) {
 	t.Parallel()
 	link := delaylink.ForTest(t, 4*time.Millisecond)
@@ -105,8 +103,8 @@ func TestFixedSendBuffer(t *testing.T) {
 		if got := s.option(conn, unix.SOL_SOCKET, unix.SO_SNDBUF); got != 2*testSendBufferBytes {
 			t.Errorf("from %v: a send buffer of %d bytes", from.Addr, got)
 		}
-		if got := s.ask(conn, wantsMore); got != 0 {
-			t.Errorf("from %v: responses of %d bytes", from.Addr, got)
+		if got := s.option(conn, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT); got != 0 {
+			t.Errorf("from %v: at most %d unsent bytes", from.Addr, got)
 		}
 	}
 }
@@ -164,53 +162,28 @@ func TestDistantPeerThatNeverReadsHoldsLittle(t *testing.T) {
 	}
 }
 
-func TestResponsesFollowThePathWithinTheShare(t *testing.T) {
+func TestUnsentBytesFollowThePathWithinTheShare(t *testing.T) {
 	t.Parallel()
-	const shareBytes = 16 << 20
+	const shareBytes, usual = 8 << 20, 2 * testSendBufferBytes
+	const most = usual + shareBytes/unsentParts/allowanceParts
 	link := delaylink.ForTest(t, 10*time.Millisecond)
 	s := startDistant(t, link, shareBytes, nil)
-	first, second := s.dial(link.Client), s.dial(link.Client)
-	if got := s.ask(first, wantsMore); got == 0 || got > 1<<20 {
-		t.Errorf("a path that has carried nothing gets responses of %d bytes", got)
+	conn := s.dial(link.Client)
+	unsent := func() int { return s.option(conn, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT) }
+	if got := unsent(); got != usual {
+		t.Errorf("a path that has carried nothing may have %d unsent bytes", got)
 	}
-	grow := func(conn net.Conn, want int) {
-		testutil.Await(t, "responses of "+itoa(want)+" bytes", func() bool {
-			s.exchange(conn, 0, 1<<20)
-			return s.ask(conn, wantsMore) == want
-		})
-	}
-	grow(first, shareBytes/4)
-	grow(second, (shareBytes-shareBytes/4)/4)
-	after := func(d time.Duration) func(*Conn) int {
-		return func(c *Conn) int {
-			c.kernel.path.reviewedAt = time.Now().Add(-d)
-			return c.ResponseBytes(false)
+	testutil.Await(t, "all that the share allows", func() bool {
+		s.exchange(conn, 0, 4<<20)
+		return unsent() == most
+	})
+	testutil.Await(t, "an idle connection to give it back", func() bool {
+		for _, l := range s.loops {
+			l.tick.Store(true)
+			l.wake()
 		}
-	}
-	if got := s.ask(first, after(-time.Hour)); got != shareBytes/4 {
-		t.Errorf("between reviews the size has changed to %d bytes", got)
-	}
-	if got := s.ask(first, after(responseReview)); got > 1<<10 {
-		t.Errorf("a connection that sent next to nothing keeps %d bytes", got)
-	}
-}
-
-func TestResponseBytesFor(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		leastMicros, micros, windowBytes uint32
-		want                             int64
-	}{
-		"a long path":                 {30_000, 30_000, 1 << 20, 16 << 20},
-		"a short one, a large window": {250, 3_000, 4 << 20, 2 << 20},
-		"a slow one with a queue":     {30_000, 500_000, 512 << 10, 2 << 20},
-		"no sample":                   {1<<32 - 1, 0, 16 << 10, 256 << 10},
-	} {
-		info := unix.TCPInfo{Min_rtt: c.leastMicros, Rtt: c.micros, Snd_mss: 1 << 10, Snd_cwnd: c.windowBytes >> 10}
-		if got := responseBytesFor(&info); got != c.want {
-			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
-		}
-	}
+		return unsent() == usual
+	})
 }
 
 // The share has one place of socket_tuning.go, so only granted windows let all of them grow.

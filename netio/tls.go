@@ -123,8 +123,9 @@ func (s *tlsSocket) endInput() {
 		return
 	}
 	// The engine then reads an end of file, and the connection is half closed like a plaintext one.
-	if err := unix.Shutdown(s.fd, unix.SHUT_RD); err != nil {
-		c.shut(io.EOF) // the peer has reset the connection already
+	// If the peer has reset the connection already, the engine finds that.
+	if err := unix.Shutdown(s.fd, unix.SHUT_RD); err != nil && !c.isBroken() {
+		c.shut(io.EOF)
 	}
 }
 
@@ -149,7 +150,8 @@ func (s *tlsSocket) decrypt(p []byte) (n int) {
 		s.readErr = err
 	}
 	if len(s.buffers().out) > 0 { // an alert, or the answer to a key update
-		if err := s.write(false); err != nil && err != errWouldBlock && s.readErr == nil {
+		err := s.write(false)
+		if err != nil && err != errWouldBlock && s.readErr == nil && !s.conn.isBroken() {
 			s.readErr = err
 		}
 	}

@@ -96,6 +96,7 @@ func TestOverTLS(t *testing.T) {
 		TestCloseLetsRepliesArrive, TestCloseInOnOpen, TestStopAcceptingDrainClose,
 		TestHalfClosedPeerGetsItsReplies, TestHalfClosedPeerAndTheRestOfItsBytes,
 		TestHalfClosedPeerIsNotKept, TestCloseWithHalfClosedPeers, TestGarbageBehindAnOpenRequest,
+		TestArrivedRequestsOutliveTheirPeer, TestDrainFinishesEndedPeers,
 		TestMute, TestIdleConnectionsAreClosed, TestBacklogPausesReading,
 		TestPartialWritesOfMixedReplies, TestFileShorterThanPromisedClosesTheConnection, TestPeerResetsInEveryState,
 		TestCloseConnAfterTheRepliesBefore, TestPeerThatNeverReads, TestEvictedReplyOfAConnectionThatEnds,

@@ -23,7 +23,7 @@ const (
 )
 
 // NetHalfClosedMs is how long the broker keeps answering a client that has shut down its sending
-// side.
+// side. Requests with acks=0 that have arrived are appended even after that.
 //
 // Such a client looks the same as one that has closed, whose requests would otherwise wait for
 // their full timeout. A consumer's fetch waits half a second, a commit some milliseconds.
