@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"regexp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,6 +27,8 @@ import (
 //     are another broker's.
 //   - Produce is listed from v0 though it is served from v3: librdkafka chooses its
 //     codecs by the advertised range (KIP-896).
+//   - The telemetry requests are listed only while a subscription exists. Kafka lists
+//     them only with a plug-in (KIP-714).
 //
 // The bodies are the registry's (codec.Advertise).
 
@@ -50,6 +53,24 @@ var softwarePattern = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0
 type servedAPIs struct {
 	*codec.Registry
 	*codec.Advertisement
+	// unsubscribed is advertised while no client metrics subscription exists.
+	unsubscribed *codec.Advertisement
+}
+
+// newServedAPIs encodes the answers with and without the telemetry requests. Both are always
+// served, because a client may have connected before the last subscription was deleted.
+//
+// A client that is offered them asks for its subscription in the background. If the response meets
+// the closed socket of a producer with acks=0, the producer's kernel drops what it has not sent.
+func newServedAPIs(r *codec.Registry) *servedAPIs {
+	others, err := codec.NewRegistry(slices.DeleteFunc(slices.Clone(r.All()), func(api codec.API) bool {
+		key := kmsg.Key(api.Key)
+		return key == kmsg.GetTelemetrySubscriptions || key == kmsg.PushTelemetry
+	})...)
+	if err != nil {
+		panic("BUG: a part of a registry is no registry: " + err.Error())
+	}
+	return &servedAPIs{r, r.Advertise(features), others.Advertise(features)}
 }
 
 func (b *Broker) apiVersionsAPI() codec.API {
@@ -61,7 +82,11 @@ func (b *Broker) apiVersionsAPI() codec.API {
 }
 
 func (b *Broker) apiVersions(r *codec.Request) {
-	served := b.registry.Load()
+	apis := b.registry.Load()
+	served := apis.Advertisement
+	if len(b.Images.Load().ClientMetrics()) == 0 {
+		served = apis.unsubscribed
+	}
 	body := served.Unsupported
 	if int(r.Version) < len(served.Bodies) {
 		body = served.Bodies[r.Version]

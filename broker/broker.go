@@ -237,7 +237,7 @@ func (b *Broker) allowed(r *codec.Request, operation auth.Operation, resource au
 // the network starts.
 func (b *Broker) SetRegistry(r *codec.Registry) {
 	r = r.Select(b.Config.UnstableAPIVersionsEnable)
-	if !b.registry.CompareAndSwap(nil, &servedAPIs{r, r.Advertise(features)}) {
+	if !b.registry.CompareAndSwap(nil, newServedAPIs(r)) {
 		panic("BUG: the registry is set twice")
 	}
 }

@@ -19,7 +19,7 @@ import (
 //   - An instance may ask once per interval, or at once after a push was refused for its
 //     subscription id or compression. Otherwise it gets THROTTLING_QUOTA_EXCEEDED.
 func (s *Service) getSubscriptionsAPI() codec.API {
-	return serve(s, codec.API{Key: 71, Name: "GetTelemetrySubscriptions", Note: "needs no plug-in; not advertised with metrics.client.max.series=0"},
+	return serve(s, codec.API{Key: 71, Name: "GetTelemetrySubscriptions", Note: "needs no plug-in; advertised only while a subscription exists"},
 		kmsg.NewPtrGetTelemetrySubscriptionsRequest, s.getSubscriptions, refuseGet)
 }
 
