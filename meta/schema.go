@@ -26,6 +26,8 @@ type KafkaSchemaSpec struct {
 	References []SchemaReference `json:"references,omitempty"`
 	// Compatibility is the subject's level. Empty leaves the level as it is.
 	Compatibility string `json:"compatibility,omitempty"`
+	// CompatibilityPolicy is STRICT or LENIENT. Empty leaves the subject's policy as it is.
+	CompatibilityPolicy string `json:"compatibilityPolicy,omitempty"`
 	// Unresolved is set by the store, see KafkaTopicSpec.Unresolved.
 	Unresolved []string `json:"unresolved,omitempty"`
 }

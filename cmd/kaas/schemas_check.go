@@ -17,8 +17,8 @@ registered. Each finding is printed as FILE:LINE: SEVERITY: MESSAGE.
 DIR is searched for *.yaml and *.yml. Resources of other kinds are skipped. Manifests are
 applied in the order of their references, so one change can touch a schema and its users.
 
-A manifest that lowers its compatibility level gets a warning, because the broker accepts it.
-Offline, only the last version of each subject is known.
+A manifest that lowers its compatibility level, or sets compatibilityPolicy to LENIENT, gets a
+warning, because the broker accepts it. Offline, only the last version of each subject is known.
 
 The exit status is 1 if there is an error, if DIR has no KafkaSchema, or if the registry or
 the old directory cannot be read.`
@@ -34,8 +34,9 @@ func checkSchemasCommand(f *clientFlags) *cobra.Command {
 			if err := refuseEmpty(cmd, "against"); err != nil {
 				return err
 			}
-			if baseline.Dir == "" && (baseline.AllowEmpty || cmd.Flags().Changed("default-compatibility")) {
-				return errors.New("--allow-empty and --default-compatibility need --against")
+			hasDefaults := cmd.Flags().Changed("default-compatibility") || cmd.Flags().Changed("default-compatibility-policy")
+			if baseline.Dir == "" && (baseline.AllowEmpty || hasDefaults) {
+				return errors.New("--allow-empty, --default-compatibility and --default-compatibility-policy need --against")
 			}
 			schemas, err := validate.ReadSchemas(args[0])
 			switch {
@@ -61,6 +62,8 @@ func checkSchemasCommand(f *clientFlags) *cobra.Command {
 	flags.StringVar(&baseline.Dir, "against", "", "compare with the manifests in this `directory`, and make no connection")
 	flags.StringVar(&baseline.Level, "default-compatibility", "BACKWARD",
 		"with --against, the `level` of subjects whose manifest sets none")
+	flags.StringVar(&baseline.Policy, "default-compatibility-policy", "STRICT",
+		"with --against, the `policy` of subjects whose manifest sets none: STRICT or LENIENT")
 	flags.BoolVar(&baseline.AllowEmpty, "allow-empty", false, "accept an old directory that has no KafkaSchema yet")
 	flags.BoolVar(&strict, "strict", false, "fail on warnings too, such as a lowered compatibility level")
 	return cmd

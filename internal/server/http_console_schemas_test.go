@@ -33,7 +33,7 @@ func TestConsoleShowsSchemas(t *testing.T) {
 	c := startIn(t, t.TempDir(), strings.Fields(consoleWithSchemas)...)
 	pageHas(t, c.page(200, "/console/schemas"), "No schemas yet")
 	for _, fieldType := range []string{"int", "long", "double"} {
-		c.addSchema(service.Manifest{Subject: "orders-value", Schema: recordSchema("Order", "id", fieldType)})
+		c.addSchema(service.Manifest{Subject: "orders-value", Schema: recordSchema("Order", "id", fieldType), Policy: "LENIENT"})
 	}
 	const odd = ":.team:<b>/?"
 	c.addSchema(service.Manifest{Subject: odd, Type: format.Protobuf, Schema: "// </pre><b>\u202e\nmessage M {}"})

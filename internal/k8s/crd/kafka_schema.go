@@ -22,6 +22,9 @@ var schemaKind = resourceKind{
 				s.Enum = append(s.Enum, string(level))
 			}
 		}},
+		"spec.compatibilityPolicy": {"LENIENT also accepts changes that alter values. If omitted, the policy stays as it is.", func(s *Schema) {
+			s.Enum = []string{string(check.Strict), string(check.Lenient)}
+		}},
 		"spec.references": {"The schemas that this one imports. It is registered once they are.", func(s *Schema) {
 			s.Items.Required = []string{"name", "subject"}
 		}},

@@ -47,6 +47,8 @@ func Compatible(level Level, o format.CheckOptions, t format.Type, schema format
 	return c.result, nil
 }
 
+const lenientAdvice = "To allow this change, set compatibilityPolicy=LENIENT for the subject."
+
 // comparison collects the findings about one new schema.
 type comparison struct {
 	level      Level
@@ -86,6 +88,9 @@ func (c *comparison) with(old Earlier) error {
 	if err != nil {
 		return fmt.Errorf("%s cannot be parsed: %w", version, err)
 	}
+	if c.options.Latest == nil {
+		c.options.Latest = oldSchema
+	}
 	if c.level.newReadsOld() {
 		err = c.read(c.schema, oldSchema, "The reader is the new schema, and the writer is "+version+".")
 	}
@@ -100,12 +105,20 @@ func (c *comparison) with(old Earlier) error {
 
 // read adds the findings of one direction. The sentence roles says which schema is which.
 func (c *comparison) read(reader, writer format.Schema, roles string) error {
+	c.options.WriterIsNew = writer == c.schema
 	verdict, err := reader.CanRead(writer, c.options)
 	if err != nil {
 		return err
 	}
 	for _, problem := range verdict.Problems {
 		c.result.Problems = appendFinding(c.result.Problems, describe(problem, roles))
+	}
+	for _, change := range verdict.Altered {
+		if c.options.Lenient {
+			c.result.Warnings = appendFinding(c.result.Warnings, describe(change, roles))
+		} else {
+			c.result.Problems = appendFinding(c.result.Problems, describe(change, roles)+" "+lenientAdvice)
+		}
 	}
 	for _, warning := range verdict.Warnings {
 		c.result.Warnings = appendFinding(c.result.Warnings, describe(warning, roles))

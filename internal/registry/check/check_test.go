@@ -55,7 +55,7 @@ func TestParseLevel(t *testing.T) {
 
 func TestLevels(t *testing.T) {
 	t.Parallel()
-	// The new schema is a long. It reads an int, and a double reads it.
+	// The new schema is a long. It reads an int, and with LENIENT a double reads it.
 	for _, c := range []struct {
 		earlier []string
 		passes  []Level
@@ -70,7 +70,8 @@ func TestLevels(t *testing.T) {
 		{[]string{`"long"`, `"string"`, `"long"`}, []Level{None, Backward, Forward, Full}},
 	} {
 		for _, level := range Levels() {
-			result, err := judge(t, level, `"long"`, versions(c.earlier...))
+			long := mustParse(t, format.Avro, `"long"`)
+			result, err := Compatible(level, format.CheckOptions{Lenient: true}, format.Avro, long, versions(c.earlier...))
 			if err != nil || (len(result.Problems) == 0) != slices.Contains(c.passes, level) {
 				t.Errorf("%s after %v: %v, %v", level, c.earlier, result.Problems, err)
 			}
@@ -88,6 +89,9 @@ func TestFindingsNameFieldRuleVersionAndDirection(t *testing.T) {
 	want := []string{
 		`TYPE_MISMATCH at Order.price: In the field "price", the reader's long cannot read the writer's double. ` +
 			`The reader is the new schema, and the writer is version 2.`,
+		`LOSSY_PROMOTION at Order.price: In the field "price", the reader's double cannot hold every value of the ` +
+			`writer's long, so some are read as others. The reader is version 2, and the writer is the new schema. ` +
+			`To allow this change, set compatibilityPolicy=LENIENT for the subject.`,
 		`TYPE_MISMATCH at Order.price: In the field "price", the reader's int cannot read the writer's long. ` +
 			`The reader is version 1, and the writer is the new schema.`,
 	}
@@ -95,7 +99,8 @@ func TestFindingsNameFieldRuleVersionAndDirection(t *testing.T) {
 		t.Errorf("%q, %v", result.Problems, err)
 	}
 	const decimal = `{"type":"bytes","logicalType":"decimal","precision":9,"scale":%d}`
-	result, err = judge(t, Backward, order(fmt.Sprintf(decimal, 3)), versions(order(fmt.Sprintf(decimal, 2))))
+	rescaled := mustParse(t, format.Avro, order(fmt.Sprintf(decimal, 3)))
+	result, err = Compatible(Backward, format.CheckOptions{Lenient: true}, format.Avro, rescaled, versions(order(fmt.Sprintf(decimal, 2))))
 	if err != nil || len(result.Problems) > 0 || len(result.Warnings) != 1 ||
 		!strings.HasPrefix(result.Warnings[0], "DECIMAL_SCALE_CHANGED at Order.price") {
 		t.Errorf("%q, %v", result, err)

@@ -43,3 +43,22 @@ func (l Level) Transitive() bool {
 
 func (l Level) newReadsOld() bool { return l != None && l != Forward && l != ForwardTransitive }
 func (l Level) oldReadsNew() bool { return l != None && l != Backward && l != BackwardTransitive }
+
+// Policy is the setting compatibilityPolicy.
+type Policy string
+
+// The policies. Strict is the default. Lenient also accepts changes that alter values, and changes
+// of the properties that a JSON object allows.
+const (
+	Strict  Policy = "STRICT"
+	Lenient Policy = "LENIENT"
+)
+
+// ParsePolicy accepts the two policies in either case.
+func ParsePolicy(text string) (Policy, error) {
+	policy := Policy(strings.ToUpper(text))
+	if policy != Strict && policy != Lenient {
+		return "", fmt.Errorf("%.60q is not a compatibility policy; use %s or %s", text, Strict, Lenient)
+	}
+	return policy, nil
+}

@@ -58,17 +58,31 @@ type Schema interface {
 	Bytes() int64
 }
 
-// CheckOptions are the settings of a subject that change a verdict.
+// Positioned is a Schema whose records name their type by its position in the schema.
+type Positioned interface {
+	// AsSenderCounts returns a text in which a reader finds each type at the position that the
+	// sender of the schema writes. normalizes is the parameter "normalize" of the request.
+	AsSenderCounts(normalizes bool) string
+}
+
+// CheckOptions are the settings and the history of a subject that change a verdict.
 type CheckOptions struct {
 	// Lenient is compatibilityPolicy=LENIENT.
 	Lenient bool
+	// WriterIsNew is false if the reader is the new schema.
+	WriterIsNew bool
+	// Latest is the subject's latest version, or nil. It shows what was removed since an older one.
+	Latest Schema
 }
 
 // Verdict is the result of a compatibility check.
 type Verdict struct {
-	// Problems is empty if the schemas are compatible.
+	// Problems are what every policy refuses, as Confluent's registry does.
 	Problems []Problem
-	// Warnings are changes that pass, but alter the meaning of values.
+	// Altered are changes after which the reader gets other values than were written, without an
+	// error. Only the policy LENIENT accepts them.
+	Altered []Problem
+	// Warnings are changes that alter no value, but after which the reader may refuse some.
 	Warnings []Problem
 }
 

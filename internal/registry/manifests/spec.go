@@ -23,6 +23,7 @@ func Spec(resource *meta.KafkaSchema) (service.Manifest, error) {
 		Type:          cmp.Or(format.Type(spec.Type), format.Avro),
 		Schema:        spec.Schema,
 		Compatibility: spec.Compatibility,
+		Policy:        spec.CompatibilityPolicy,
 	}
 	if len(spec.Unresolved) > 0 {
 		return m, fmt.Errorf("%s; until the manifest is corrected, it is not registered",
@@ -33,6 +34,9 @@ func Spec(resource *meta.KafkaSchema) (service.Manifest, error) {
 	}
 	if m.Compatibility != "" && !slices.Contains(check.Levels(), check.Level(m.Compatibility)) {
 		return m, fmt.Errorf("spec.compatibility is %.40q; write one of %v", m.Compatibility, check.Levels())
+	}
+	if policy := check.Policy(m.Policy); policy != "" && policy != check.Strict && policy != check.Lenient {
+		return m, fmt.Errorf("spec.compatibilityPolicy is %.40q; write %s or %s", policy, check.Strict, check.Lenient)
 	}
 	if strings.TrimSpace(m.Schema) == "" {
 		return m, errors.New("spec.schema is empty; put the text of the schema there")

@@ -43,6 +43,8 @@ type candidate struct {
 	Request
 	caller Caller
 	config state.Config
+	// senderNormalizes is Request.Normalize as it was sent.
+	senderNormalizes bool
 	// closure has the references of Content, whose versions are numbers now.
 	closure []state.Resolved
 
@@ -60,6 +62,7 @@ func (w *worker) newCandidate(caller Caller, op auth.Operation, r Request) (*can
 		return nil, err
 	}
 	c := &candidate{worker: w, Request: r, caller: caller, config: w.image.Config(r.Subject)}
+	c.senderNormalizes = r.Normalize
 	c.Normalize = c.Normalize || isTrue(c.config.Normalize)
 	c.Content.Type = cmp.Or(c.Content.Type, format.Avro)
 	if c.ID != nil && (*c.ID < 0 || *c.ID == 0 && !c.isImport()) {
@@ -133,6 +136,12 @@ func (c *candidate) parseText(mayBeNew bool) error {
 		c.image.Subject(c.Subject).Exists(false) {
 		c.notNew = err
 		parsed, err = c.parse(c.Content.Type, c.Content.Text, c.closure, false)
+	}
+	// An import has records already, and their positions are those of its text.
+	if positioned, ok := parsed.(format.Positioned); ok && !c.isImport() {
+		if text := positioned.AsSenderCounts(c.senderNormalizes); text != parsed.Text() {
+			parsed, err = c.parse(c.Content.Type, text, c.closure, false)
+		}
 	}
 	if err == nil && c.Normalize && parsed.Normalized() != parsed.Text() {
 		parsed, err = c.parse(c.Content.Type, parsed.Normalized(), c.closure, false)

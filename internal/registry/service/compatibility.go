@@ -88,7 +88,7 @@ func (c *candidate) compare(versions iter.Seq[*state.Version]) (check.Result, er
 		}
 	}
 	slices.Reverse(earlier)
-	options := format.CheckOptions{Lenient: c.config.Policy == lenientPolicy}
+	options := format.CheckOptions{Lenient: c.config.Policy == string(check.Lenient)}
 	result, err := check.Compatible(level, options, c.Content.Type, c.parsed, earlier)
 	if err != nil {
 		return result, invalid(err)

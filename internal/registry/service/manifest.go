@@ -19,6 +19,8 @@ type Manifest struct {
 	References []ManifestReference
 	// Compatibility is empty if the manifest leaves the subject's level alone.
 	Compatibility string
+	// Policy is empty if it leaves the subject's compatibilityPolicy alone.
+	Policy string
 }
 
 // ManifestReference is a reference whose version is 0 or -1 for the latest.
@@ -36,9 +38,9 @@ type Registered struct {
 	Warnings      []string
 }
 
-// ApplyManifest registers the schema unless the subject has it, and sets the subject's level. A
-// schema that is refused leaves the level as it was. Only what it changes is audited, since a
-// manifest is applied again and again.
+// ApplyManifest registers the schema unless the subject has it, and sets the subject's level and
+// policy. A schema that is refused leaves both as they were. Only what it changes is audited, since
+// a manifest is applied again and again.
 func (s *Service) ApplyManifest(ctx context.Context, m Manifest) (Registered, error) {
 	caller := Caller{Principal: "KafkaSchema:" + m.Name, Trusted: true}
 	r := Request{Subject: state.Canonical(m.Subject), Content: state.Content{Type: m.Type, Text: m.Schema}}
@@ -54,10 +56,8 @@ func (s *Service) ApplyManifest(ctx context.Context, m Manifest) (Registered, er
 		return Registered{}, refuse(state.CodeNotPermitted, "Subject '%s' is an alias. Use '%s' in the manifest.",
 			r.Subject, target)
 	}
-	if m.Compatibility != "" {
-		if err := s.applyLevel(ctx, image, caller, r, m.Compatibility); err != nil {
-			return Registered{}, err
-		}
+	if err := s.applySettings(ctx, image, caller, r, m); err != nil {
+		return Registered{}, err
 	}
 	registration, err := s.register(ctx, caller, r, true)
 	if err != nil {
@@ -73,22 +73,38 @@ func (s *Service) ApplyManifest(ctx context.Context, m Manifest) (Registered, er
 	}, nil
 }
 
-func (s *Service) applyLevel(ctx context.Context, image *state.Image, caller Caller, r Request, name string) error {
-	level, err := check.ParseLevel(name)
-	if err != nil {
-		return invalidLevel(err)
+func (s *Service) applySettings(ctx context.Context, image *state.Image, caller Caller, r Request, m Manifest) error {
+	own := cmp.Or(image.OwnConfig(r.Subject), &state.Config{})
+	patch := state.Patch{}
+	if m.Compatibility != "" {
+		level, err := check.ParseLevel(m.Compatibility)
+		if err != nil {
+			return invalidLevel(err)
+		}
+		if own.Level != string(level) {
+			patch[LevelField] = quoted(string(level))
+		}
 	}
-	if own := image.OwnConfig(r.Subject); own != nil && own.Level == string(level) {
+	if m.Policy != "" {
+		policy, err := check.ParsePolicy(m.Policy)
+		if err != nil {
+			return invalidPolicy(err)
+		}
+		if own.Policy != string(policy) {
+			patch[policyField] = quoted(string(policy))
+		}
+	}
+	if len(patch) == 0 {
 		return nil
 	}
-	if err := s.rehearse(ctx, image, caller, r, level); err != nil {
+	if err := s.rehearse(ctx, image, caller, r, patch); err != nil {
 		return err
 	}
-	return s.SetConfig(ctx, caller, r.Subject, state.Patch{LevelField: quoted(string(level))})
+	return s.SetConfig(ctx, caller, r.Subject, patch)
 }
 
-// rehearse returns the error that a registration would get at a level that is not set yet.
-func (s *Service) rehearse(ctx context.Context, image *state.Image, caller Caller, r Request, level check.Level) error {
+// rehearse returns the error that a registration would get with settings that are not made yet.
+func (s *Service) rehearse(ctx context.Context, image *state.Image, caller Caller, r Request, patch state.Patch) error {
 	ctx, cancel := context.WithTimeout(ctx, limits.RegistryRequestTime)
 	defer cancel()
 	w := s.newWorker(ctx, image)
@@ -97,7 +113,11 @@ func (s *Service) rehearse(ctx context.Context, image *state.Image, caller Calle
 	if err != nil || known != nil {
 		return err
 	}
-	c.config.Level = string(level)
+	config, refusal := c.config.Patched(patch)
+	if refusal != nil {
+		return refused(refusal)
+	}
+	c.config = config
 	_, _, err = c.judge(true)
 	return err
 }

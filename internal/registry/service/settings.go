@@ -12,12 +12,6 @@ import (
 	"kaas/internal/registry/state"
 )
 
-// The values of compatibilityPolicy.
-const (
-	strictPolicy  = "STRICT"
-	lenientPolicy = "LENIENT"
-)
-
 // In this file a subject can also be a context, and "" is the default context. Aliases do not apply.
 
 // settingsImage lets every caller read the settings of a context, since they apply to its subjects.
@@ -106,12 +100,11 @@ func (s *Service) SetConfig(ctx context.Context, c Caller, subject string, patch
 		if isSet(patch[LevelField]) && levelErr != nil {
 			return invalidLevel(levelErr)
 		}
-		policy := strings.ToUpper(values.Policy)
-		if policy != "" && policy != strictPolicy && policy != lenientPolicy {
-			return refuse(state.CodeInvalidLevel, "Invalid compatibility policy %.60q. Use %s or %s.",
-				values.Policy, strictPolicy, lenientPolicy)
+		policy, err := check.ParsePolicy(values.Policy)
+		if values.Policy != "" && err != nil {
+			return invalidPolicy(err)
 		}
-		for field, value := range map[string]string{LevelField: string(level), policyField: policy} {
+		for field, value := range map[string]string{LevelField: string(level), policyField: string(policy)} {
 			if value != "" {
 				patch[field] = quoted(value)
 			}
@@ -135,6 +128,10 @@ func (s *Service) SetConfig(ctx context.Context, c Caller, subject string, patch
 
 func invalidLevel(err error) error {
 	return refuse(state.CodeInvalidLevel, "Invalid compatibility level: %v.", err)
+}
+
+func invalidPolicy(err error) error {
+	return refuse(state.CodeInvalidLevel, "Invalid compatibility policy: %v.", err)
 }
 
 func isSet(value json.RawMessage) bool { return value != nil && string(value) != "null" }

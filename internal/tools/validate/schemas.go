@@ -126,6 +126,10 @@ func (s *Schemas) judge(ctx context.Context, m schemaManifest, about string) (ad
 		s.addSchema(m, severityWarning, "the schema is that of version %d, so version %d stays the latest",
 			registered.Version, registered.LatestVersion)
 	}
+	const lenient = string(check.Lenient)
+	if _, existed := s.levels[m.Subject]; existed && m.Policy == lenient && before.image.Config(m.Subject).Policy != lenient {
+		s.addSchema(m, severityWarning, "the manifest sets compatibilityPolicy to LENIENT, which accepts changes that alter values")
+	}
 	s.judgeLevel(ctx, m, before, about)
 	return added, nil
 }

@@ -16,8 +16,8 @@ import (
 // Baseline is the directory of manifests before a change.
 type Baseline struct {
 	Dir string
-	// Level is that of the subjects whose manifest sets none.
-	Level string
+	// Level and Policy are those of the subjects whose manifest sets none.
+	Level, Policy string
 	// AllowEmpty accepts a directory without a KafkaSchema.
 	AllowEmpty bool
 }
@@ -42,11 +42,15 @@ func (s *Schemas) CompareWithDirectory(ctx context.Context, b Baseline) error {
 	if err != nil {
 		return fmt.Errorf("--default-compatibility: %w", err)
 	}
+	policy, err := check.ParsePolicy(b.Policy)
+	if err != nil {
+		return fmt.Errorf("--default-compatibility-policy: %w", err)
+	}
 	old, err := b.read(s.dir)
 	if err != nil {
 		return fmt.Errorf("--against: %w", err)
 	}
-	if err := s.registry.setGlobalLevel(level); err != nil {
+	if err := s.registry.setDefaults(level, policy); err != nil {
 		return err
 	}
 	c := &comparison{

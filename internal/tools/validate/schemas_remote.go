@@ -179,6 +179,7 @@ func (r *memoryRegistry) write(entries ...logEntry) error {
 	return r.append(records)
 }
 
-func (r *memoryRegistry) setGlobalLevel(level check.Level) error {
-	return r.write(logEntry{logKey{Type: "CONFIG"}, map[string]any{"compatibilityLevel": level}})
+func (r *memoryRegistry) setDefaults(level check.Level, policy check.Policy) error {
+	config := state.Config{Level: string(level), Policy: string(policy)}
+	return r.write(logEntry{logKey{Type: "CONFIG"}, config})
 }

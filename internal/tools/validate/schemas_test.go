@@ -64,6 +64,9 @@ func offline(t *testing.T, b Baseline) func(*Schemas) error {
 	if b.Level == "" {
 		b.Level = "BACKWARD"
 	}
+	if b.Policy == "" {
+		b.Policy = "STRICT"
+	}
 	return func(s *Schemas) error { return s.CompareWithDirectory(t.Context(), b) }
 }
 
@@ -115,6 +118,10 @@ func TestSchemaChangesGetTheSameVerdictOfflineAndFromARegistry(t *testing.T) {
 	json := func(kind string) string {
 		return manifest("KafkaSchema", "j", "  type: JSON\n  schema: '{\"properties\":{\"n\":{\"type\":\""+kind+"\"}}}'")
 	}
+	lenient := func(manifest string) string {
+		return strings.Replace(manifest, "  type:", "  compatibilityPolicy: LENIENT\n  type:", 1)
+	}
+	wide, narrow := protobuf("int64 a = 1;"), protobuf("int32 a = 1;")
 	freeAddress := func(fields ...string) string { return avro("Address", "compatibility: NONE", fields...) }
 	for name, c := range map[string]struct {
 		before, after string
@@ -136,6 +143,12 @@ func TestSchemaChangesGetTheSameVerdictOfflineAndFromARegistry(t *testing.T) {
 		"subject twice":  {order, order + avro("Other", "subject: order", idField), []string{"also has the manifest at", "fails"}},
 		"a circle":       {order, avro("Order", "references: [{name: Order, subject: order}]", idField), []string{"leads back to it", "fails"}},
 		"no reference":   {order, user(0), []string{"address", "fails"}},
+
+		"altered values":  {wide, narrow, []string{"error: subject p: ", "FIELD_VALUES_MAY_CHANGE", "compatibilityPolicy=LENIENT", "fails"}},
+		"made lenient":    {wide, lenient(narrow), []string{"warning: subject p: FIELD_VALUES_MAY_CHANGE", "sets compatibilityPolicy to LENIENT", "passes"}},
+		"lenient before":  {lenient(wide), narrow, []string{"warnings: 1", "passes"}},
+		"strict again":    {lenient(wide), strings.Replace(lenient(narrow), "LENIENT", "STRICT", 1), []string{"FIELD_VALUES_MAY_CHANGE", "fails"}},
+		"misspelt policy": {wide, strings.Replace(lenient(wide), "LENIENT", "LAX", 1), []string{"spec.compatibilityPolicy", "fails"}},
 
 		"lowered":          {avro("Order", "compatibility: FULL", idField), avro("Order", "compatibility: BACKWARD", idField), []string{"warning: subject order: the manifest lowers compatibility from FULL to BACKWARD\n", "passes"}},
 		"lowered to pass":  {order, avro("Order", "compatibility: NONE", idField, noteField), []string{"from BACKWARD to NONE, and only that lets its schema pass", missingRule, "passes"}},
@@ -202,6 +215,9 @@ func TestSchemaCheckDoesNotPassByAccident(t *testing.T) {
 	has(t, "a damaged old file beside it", outcome(t, dir, against(order+"---\n{[")), "passes")
 	has(t, "an invalid old schema", outcome(t, dir, against(avro("Order", "", "1"))), "its earlier schema at", "fails")
 	has(t, "a removed manifest", outcome(t, dir, against(order+avro("Old", ""))), "note: subject old: its manifest is gone", "passes")
+	asLong := Baseline{Dir: directoryWith(t, avro("Order", "", idField)), Policy: "lenient"}
+	asDouble := directoryWith(t, avro("Order", "", `{"name":"id","type":"double"}`))
+	has(t, "the default policy", outcome(t, asDouble, offline(t, asLong)), "warning: subject order: LOSSY_PROMOTION", "passes")
 	has(t, "the default level", outcome(t, dir, offline(t, Baseline{Dir: directoryWith(t, avro("Order", "", idField, noteField)), Level: "full"})), missingRule)
 
 	outside := avro("Order", usesAddress(3), addressField)

@@ -15,9 +15,9 @@ import (
 // cases is testdata/cases.json. TestChosenPairsAsJava in e2e/avro shows that Java agrees with it.
 type cases struct {
 	Pairs []struct {
-		Name            string
-		Reader, Writer  json.RawMessage
-		Rules, Warnings []string
+		Name           string
+		Reader, Writer json.RawMessage
+		Rules, Altered []string
 		// Path is that of the last finding.
 		Path string
 	}
@@ -74,10 +74,10 @@ func TestChosenPairs(t *testing.T) {
 	for _, c := range readCases(t).Pairs {
 		verdict, err := mustParse(t, string(c.Reader)).CanRead(mustParse(t, string(c.Writer)), format.CheckOptions{})
 		testutil.Must(t, err)
-		if !slices.Equal(rulesOf(verdict.Problems), c.Rules) || !slices.Equal(rulesOf(verdict.Warnings), c.Warnings) {
-			t.Errorf("%s: %+v; want the problems %v and the warnings %v", c.Name, verdict, c.Rules, c.Warnings)
+		if !slices.Equal(rulesOf(verdict.Problems), c.Rules) || !slices.Equal(rulesOf(verdict.Altered), c.Altered) {
+			t.Errorf("%s: %+v; want the problems %v and the alterations %v", c.Name, verdict, c.Rules, c.Altered)
 		}
-		if all := slices.Concat(verdict.Problems, verdict.Warnings); len(all) > 0 && all[len(all)-1].Path != c.Path {
+		if all := slices.Concat(verdict.Problems, verdict.Altered); len(all) > 0 && all[len(all)-1].Path != c.Path {
 			t.Errorf("%s: %+v; want the path %q", c.Name, verdict, c.Path)
 		}
 	}

@@ -21,29 +21,24 @@ const (
 	ambiguousAlias     = "AMBIGUOUS_FIELD_ALIAS"
 )
 
-// The rules of warnings.
-const (
-	decimalScaleChanged = "DECIMAL_SCALE_CHANGED"
-	timeUnitChanged     = "TIME_UNIT_CHANGED"
-)
-
 // reporter is the second pass. It visits either the pairs that are not readable, for problems, or
-// those that are, for warnings. A named type is reported once, at the first path that reaches it.
+// those that are, for altered values. A named type is reported once, at the first path that
+// reaches it.
 type reporter struct {
 	*resolver
-	forWarnings bool
-	visited     map[pair]bool
+	forValues bool
+	visited   map[pair]bool
 	// path has the parts of a path such as Order.items[].price. A map's values are {}.
 	path     []string
 	findings []format.Problem
 }
 
 func (r *resolver) verdict(root pair, readable bool) (format.Verdict, error) {
-	second := reporter{resolver: r, forWarnings: readable, visited: map[pair]bool{}}
+	second := reporter{resolver: r, forValues: readable, visited: map[pair]bool{}}
 	second.visit(root, "")
 	switch {
 	case readable && r.err == nil:
-		return format.Verdict{Warnings: second.findings}, nil
+		return format.Verdict{Altered: second.findings}, nil
 	case !readable && len(second.findings) > 0:
 		return format.Verdict{Problems: second.findings}, nil
 	case r.err == nil:
@@ -87,7 +82,7 @@ func (r *reporter) enter(part string) (leave func()) {
 }
 
 func (r *reporter) visit(p pair, part string) {
-	if r.isFull() || r.visited[p] || r.readable(p) != r.forWarnings || r.err != nil {
+	if r.isFull() || r.visited[p] || r.readable(p) != r.forValues || r.err != nil {
 		return
 	}
 	if !p.reader.Kind.IsPrimitive() && !p.writer.Kind.IsPrimitive() {
@@ -101,7 +96,7 @@ func (r *reporter) visit(p pair, part string) {
 		}
 	case p.reader.Kind == avroschema.Union:
 		r.union(p)
-	case p.reader.Kind != p.writer.Kind && !r.forWarnings:
+	case p.reader.Kind != p.writer.Kind && !r.forValues:
 		r.add(typeMismatch, "In %s, the reader's %s cannot read the writer's %s.",
 			r.place(), p.reader.Describe(), p.writer.Describe())
 	case p.reader.Kind == avroschema.Array:
@@ -111,13 +106,13 @@ func (r *reporter) visit(p pair, part string) {
 	case p.reader.Named != nil:
 		r.named(p)
 	default:
-		r.meaning(p)
+		r.values(p)
 	}
 }
 
 func (r *reporter) union(p pair) {
 	closest := r.closestBranch(p)
-	if r.forWarnings {
+	if r.forValues {
 		if closest == nil || !r.readable(pair{closest, p.writer}) {
 			closest = r.branchFor(p)
 		}
@@ -167,7 +162,7 @@ func (r *reporter) named(p pair) {
 			r.add(fixedSizeMismatch, "In %s, the reader's %s has %d bytes, and the writer's has %d.",
 				r.place(), p.reader.Describe(), p.reader.SizeBytes, p.writer.SizeBytes)
 		}
-		r.meaning(p)
+		r.values(p)
 	case avroschema.Enum:
 		if first, count := r.missingSymbols(p); count > 0 {
 			r.add(missingEnumSymbols, "In %s, the reader's %s has no default, and lacks the writer's symbols %s.",
@@ -203,23 +198,5 @@ func (r *reporter) field(field *avroschema.Field, writer *avroschema.Type) {
 	case field.Default == nil:
 		r.add(missingDefault, "The reader's field %.200q has no default, and the writer's %s lacks it.",
 			field.Name, writer.Describe())
-	}
-}
-
-// meaning warns of values that are read without an error, but as another amount or time.
-func (r *reporter) meaning(p pair) {
-	if !r.forWarnings || len(p.reader.Properties) == 0 || len(p.writer.Properties) == 0 {
-		return
-	}
-	r.spend(len(p.reader.Properties) + len(p.writer.Properties))
-	read, isRead := p.reader.Decimal()
-	written, isWritten := p.writer.Decimal()
-	if isRead && isWritten && read.Scale != written.Scale {
-		r.add(decimalScaleChanged, "In %s, the reader's decimal has the scale %d and the writer's %d, so values are read as other amounts.",
-			r.place(), read.Scale, written.Scale)
-	}
-	if read, written := p.reader.Time(), p.writer.Time(); read != nil && written != nil && read.Unit != written.Unit {
-		r.add(timeUnitChanged, "In %s, the reader counts time in steps of %v and the writer in steps of %v, so values are read as other times.",
-			r.place(), read.Unit, written.Unit)
 	}
 }

@@ -36,7 +36,7 @@ type resolver struct {
 	err     error
 }
 
-// CanRead ignores the options, which are for JSON Schema.
+// CanRead ignores the options, which are for the other formats.
 func (s *schema) CanRead(writer format.Schema, _ format.CheckOptions) (format.Verdict, error) {
 	other, ok := writer.(*schema)
 	if !ok {

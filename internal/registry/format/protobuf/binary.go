@@ -39,7 +39,7 @@ func asText(in format.Input) (format.Input, error) {
 			continue
 		}
 		// The custom options of an import have no effect, so they are left out.
-		text, _, err := d.print(encoded)
+		text, _, err := d.print(encoded, noEntry)
 		if err != nil {
 			return in, fmt.Errorf("its reference %.200q: %w", r.Name, err)
 		}
@@ -53,7 +53,7 @@ func asText(in format.Input) (format.Input, error) {
 		return in, nil
 	}
 	valuesLeft := d.valuesLeft
-	text, hasUnknown, err := d.print(encoded)
+	text, hasUnknown, err := d.print(encoded, everyEntry)
 	if err == nil && hasUnknown {
 		// The custom options may be declared in the file itself, so it is first compiled without them.
 		d.valuesLeft = valuesLeft
@@ -90,12 +90,12 @@ func (d *decoder) printWithOptions(encoded []byte, plain format.Input) (string, 
 	if d.declared, err = newExtensions(compiled); err != nil {
 		return "", err
 	}
-	text, _, err := d.print(encoded)
+	text, _, err := d.print(encoded, everyEntry)
 	return text, err
 }
 
 // print also tells whether it left out fields that it does not know.
-func (d *decoder) print(encoded []byte) (text string, hasUnknown bool, err error) {
+func (d *decoder) print(encoded []byte, counted entrySet) (text string, hasUnknown bool, err error) {
 	encoded, err = withoutSourceInfo(encoded)
 	if err != nil {
 		return "", false, err
@@ -112,7 +112,7 @@ func (d *decoder) print(encoded []byte) (text string, hasUnknown bool, err error
 	if len(file.ProtoReflect().GetUnknown()) == len(encoded) {
 		return "", false, errNoDescriptor
 	}
-	text, err = printFile(file, d.declared)
+	text, err = printFile(file, d.declared, counted)
 	return text, d.sawUnknown, err
 }
 

@@ -9,26 +9,39 @@ import (
 	"kaas/internal/registry/format"
 )
 
-// maxFindings bounds the problems of a verdict, and its warnings.
+// maxFindings bounds each list of a verdict.
 const maxFindings = 100
 
 // comparison matches messages by name and fields by number. It compares each pair of messages once,
-// so its work is linear in the size of the schemas, and it needs no budget of steps.
+// so that work is linear in the size of the schemas. Only enums need a budget of steps.
 type comparison struct {
 	format.Verdict
-	seen    map[pair]bool
-	pending []pair
+	reader, writer *model
+	// latest is the subject's latest version. It is empty if that is not known.
+	latest      *model
+	writerIsNew bool
+
+	seen      map[pair]bool
+	pending   []pair
+	seenEnums map[[2]*enum]bool
+	enumSteps int
 }
 
 type pair struct{ reader, writer *message }
 
-func (s *schema) CanRead(writer format.Schema, _ format.CheckOptions) (format.Verdict, error) {
+func (s *schema) CanRead(writer format.Schema, o format.CheckOptions) (format.Verdict, error) {
 	other, ok := writer.(*schema)
 	if !ok {
 		return format.Verdict{}, errors.New("a Protobuf schema can only be compared with another")
 	}
 	r, w := s.model, other.model
-	c := comparison{seen: map[pair]bool{}}
+	c := comparison{
+		reader: r, writer: w, latest: &model{}, writerIsNew: o.WriterIsNew,
+		seen: map[pair]bool{}, seenEnums: map[[2]*enum]bool{},
+	}
+	if latest, ok := o.Latest.(*schema); ok {
+		c.latest = latest.model
+	}
 	if r.packageName != w.packageName {
 		c.refuse("PACKAGE_CHANGED", "package", "The reader has the package %q, and the writer has %q.",
 			r.packageName, w.packageName)
@@ -44,8 +57,18 @@ func (s *schema) CanRead(writer format.Schema, _ format.CheckOptions) (format.Ve
 		}
 		c.follow(declared[m.name], m)
 	}
+	// Other subjects may import an enum that no field of this schema has.
+	for _, e := range w.declaredEnums {
+		if same := r.enums[e.fullName]; same != nil {
+			c.enums(e.fullName, same, e)
+		}
+	}
 	for i := 0; i < len(c.pending); i++ {
 		c.messages(c.pending[i].reader, c.pending[i].writer)
+	}
+	if c.enumSteps > maxEnumSteps {
+		return format.Verdict{}, fmt.Errorf("%w: comparing its enums takes more than %d steps",
+			format.ErrTooComplex, maxEnumSteps)
 	}
 	return c.Verdict, nil
 }
@@ -61,8 +84,8 @@ func (c *comparison) refuse(rule, path, detail string, args ...any) {
 	c.Problems = addFinding(c.Problems, rule, path, detail, args)
 }
 
-func (c *comparison) warn(rule, path, detail string, args ...any) {
-	c.Warnings = addFinding(c.Warnings, rule, path, detail, args)
+func (c *comparison) alter(rule, path, detail string, args ...any) {
+	c.Altered = addFinding(c.Altered, rule, path, detail, args)
 }
 
 func (c *comparison) follow(reader, writer *message) {
@@ -90,8 +113,10 @@ func (c *comparison) messages(reader, writer *message) {
 		}
 		if w != nil && c.types(reader.path(r), r, r, w) {
 			c.labels(reader.path(r), r, w)
+			c.defaults(reader.path(r), r, w)
 		}
 	}
+	c.numbers("FIELD", reader.numbering(), writer.numbering(), c.latest.messages[reader.fullName].numbering())
 	c.removedFromOneofs(reader, writer)
 	c.movedToOneofs(reader, writer)
 }
@@ -114,9 +139,12 @@ func (c *comparison) types(path string, of, r, w *field) bool {
 		return true
 	case wireGroup(r.kind) != wireGroup(w.kind):
 		rule = "FIELD_SCALAR_KIND_CHANGED"
+	case r.enum != nil && w.enum != nil:
+		c.enums(path, r.enum, w.enum)
+		return true
 	default:
 		if !holdsEveryValue(r, w) {
-			c.warn("FIELD_VALUES_MAY_CHANGE", path, differs+" Some values are read as others, or not at all.",
+			c.alter("FIELD_VALUES_MAY_CHANGE", path, differs+" Some values are read as others, or not at all.",
 				of, r.typeName(), w.typeName())
 		}
 		return true
@@ -133,8 +161,8 @@ func (f *field) typeName() string {
 		return "group " + f.message.name
 	case f.message != nil:
 		return f.message.name
-	case f.enum != "":
-		return "enum " + f.enum
+	case f.enum != nil:
+		return "enum " + f.enum.fullName
 	}
 	return f.kind.String()
 }
@@ -157,23 +185,6 @@ func wireGroup(kind protoreflect.Kind) protoreflect.Kind {
 	return kind
 }
 
-// holdsEveryValue takes two types of one wire group.
-func holdsEveryValue(r, w *field) bool {
-	switch w.kind {
-	case r.kind:
-		return r.enum == w.enum
-	case protoreflect.BoolKind:
-		return r.kind != protoreflect.EnumKind
-	case protoreflect.EnumKind, protoreflect.Int32Kind:
-		return r.kind == protoreflect.Int32Kind || r.kind == protoreflect.Int64Kind
-	case protoreflect.Uint32Kind:
-		return r.kind == protoreflect.Int64Kind || r.kind == protoreflect.Uint64Kind
-	case protoreflect.Sint32Kind, protoreflect.StringKind:
-		return true
-	}
-	return false
-}
-
 // labels takes two fields whose types match. A list of numbers may be packed, and a reader that
 // expects one number skips it.
 func (c *comparison) labels(path string, r, w *field) {
@@ -183,7 +194,7 @@ func (c *comparison) labels(path string, r, w *field) {
 	case r.message == nil && wireGroup(r.kind) != protoreflect.BytesKind:
 		c.refuse("FIELD_NUMERIC_LABEL_CHANGED", path, differs, r, r.label, w.label)
 	case w.label == protoreflect.Repeated:
-		c.warn("FIELD_NO_LONGER_REPEATED", path, differs+" The reader gets one value for the whole list.",
+		c.alter("FIELD_NO_LONGER_REPEATED", path, differs+" The reader gets one value for the whole list.",
 			r, r.label, w.label)
 	}
 }

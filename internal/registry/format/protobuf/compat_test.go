@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,13 +18,13 @@ func judge(t testing.TB, reader, writer format.Schema) format.Verdict {
 	return verdict
 }
 
-// summary lists the rules with their paths. A warning is in parentheses.
+// summary lists the rules with their paths. A change that alters values is in parentheses.
 func summary(verdict format.Verdict) string {
 	var all []string
 	for _, p := range verdict.Problems {
 		all = append(all, p.Rule+" "+p.Path)
 	}
-	for _, p := range verdict.Warnings {
+	for _, p := range verdict.Altered {
 		all = append(all, "("+p.Rule+" "+p.Path+")")
 	}
 	return strings.Join(all, ", ")
@@ -56,7 +57,8 @@ func TestRules(t *testing.T) {
 		{m3("enum G { P = 0; Q = 1; } G a = 1;"), m3("enum G { R = 0; S = 2; } G a = 1;"), "", ""},
 		{m3("enum G { P = 0; }") + "service S { rpc R(A) returns (B); }", m3(""), "", ""},
 
-		{m3("E a = 1;"), m3("int32 a = 1;"), "", values},
+		{m3("E a = 1;"), m3("int32 a = 1;"), "", ""},
+		{m2("optional E a = 1;"), m2("optional int32 a = 1;"), "", values},
 		{m3("E a = 1;"), m3("F a = 1;"), values, values},
 		{m3("E a = 1;"), m3("string a = 1;"), scalar, scalar},
 		{m3("E a = 1;"), m3("A a = 1;"), kind, kind},
@@ -101,7 +103,9 @@ func TestRules(t *testing.T) {
 			"FIELD_MOVED_TO_EXISTING_ONEOF M.b", "ONEOF_FIELD_REMOVED M.b"},
 	} {
 		older, newer := mustParse(t, c.old), mustParse(t, c.new)
-		backward, forward := summary(judge(t, newer, older)), summary(judge(t, older, newer))
+		asWriter, err := older.CanRead(newer, format.CheckOptions{WriterIsNew: true})
+		testutil.Must(t, err)
+		backward, forward := summary(judge(t, newer, older)), summary(asWriter)
 		if backward != c.backward || forward != c.forward {
 			t.Errorf("from %s\nto %s\ngot %q and %q, want %q and %q", c.old, c.new, backward, forward, c.backward, c.forward)
 		}
@@ -143,4 +147,15 @@ func TestTypesAreFollowedIntoReferences(t *testing.T) {
 	equal(t, "the verdict", summary(judge(t, with("int64", ""), old)), "")
 	equal(t, "the verdict", fmt.Sprint(judge(t, with("double", ""), old).Problems), "[{FIELD_SCALAR_KIND_CHANGED lib.Money.units "+
 		"The field units (number 3) has the type double in the reader, and int64 in the writer.}]")
+}
+
+func TestComparingEnumsIsBounded(t *testing.T) {
+	t.Parallel()
+	large := mustParse(t, "enum E {"+numbered(3000, "V%[1]d = %[1]d;")+"} message M {"+
+		numbered(1000, "optional E f%[1]d = %[1]d;")+"}")
+	small := mustParse(t, "message M {"+numbered(1000, "enum E%[1]d { V%[1]d = %[1]d; } optional E%[1]d f%[1]d = %[1]d;")+"}")
+	_, err := large.CanRead(small, format.CheckOptions{})
+	if !errors.Is(err, format.ErrTooComplex) || !strings.Contains(err.Error(), "enums") {
+		t.Errorf("got %v", err)
+	}
 }

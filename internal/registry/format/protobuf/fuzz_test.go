@@ -64,7 +64,7 @@ func FuzzCompatibility(f *testing.F) {
 		}
 		reader, writer := mustParse(t, second.text(r)), mustParse(t, first.text(r))
 		if verdict := judge(t, reader, writer); len(verdict.Problems) == 0 {
-			testutil.Must(t, exchange(t, r, load(t, reader), load(t, writer), verdict.Warnings))
+			testutil.Must(t, exchange(t, r, load(t, reader), load(t, writer), verdict.Altered))
 		}
 	})
 }

@@ -25,14 +25,15 @@ const maxPrintedBytes = 4 * limits.RegistrySchemaBytes
 type printer struct {
 	out      strings.Builder
 	declared *extensions
+	counted  entrySet
 	syntax   string
 	depth    int
 	// err is the first error. Nothing is written after it.
 	err error
 }
 
-func printFile(file *descriptorpb.FileDescriptorProto, declared *extensions) (string, error) {
-	p := &printer{declared: declared, syntax: file.GetSyntax()}
+func printFile(file *descriptorpb.FileDescriptorProto, declared *extensions, counted entrySet) (string, error) {
+	p := &printer{declared: declared, counted: counted, syntax: file.GetSyntax()}
 	if p.syntax == "" {
 		p.syntax = "proto2"
 	}

@@ -14,9 +14,8 @@ import (
 
 // block prints the fields, messages and extensions of a message or a file.
 //
-// A record names its type by its position among the messages of the block, and clients that work from
-// a descriptor also count the messages that a map or a group declares. So those fields and the other
-// messages are interleaved such that each of the other messages keeps its position.
+// A map or a group also declares a message. Those fields and the other messages are interleaved such
+// that each of the other messages keeps its position in the descriptor.
 type block struct {
 	*printer
 	scope   protoreflect.FullName
@@ -46,6 +45,11 @@ func (p *printer) newBlock(scope protoreflect.FullName, message *descriptorpb.De
 	byName := map[string]*descriptorpb.DescriptorProto{}
 	for _, nested := range message.NestedType {
 		byName[nested.GetName()] = nested
+	}
+	for _, nested := range throughLastMessage(message.NestedType) {
+		if isEntry(nested) && p.counted(scope.Append(protoreflect.Name(nested.GetName()))) {
+			delete(byName, nested.GetName()) // so it is spelt out
+		}
 	}
 	prefix := "." + string(scope.Append(""))
 	for _, fields := range [][]*descriptorpb.FieldDescriptorProto{message.Field, message.Extension} {

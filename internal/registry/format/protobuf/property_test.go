@@ -250,14 +250,14 @@ func TestCompatibleSchemasReadEachOthersRecords(t *testing.T) {
 			verdict := judge(t, reader, schemas[1-i])
 			if len(verdict.Problems) > 0 {
 				refused++
-				if exchange(t, r, files[i], files[1-i], verdict.Warnings) != nil {
+				if exchange(t, r, files[i], files[1-i], verdict.Altered) != nil {
 					damaged++
 				}
 				continue
 			}
 			passed++
-			warned += min(1, len(verdict.Warnings))
-			if err := exchange(t, r, files[i], files[1-i], verdict.Warnings); err != nil {
+			warned += min(1, len(verdict.Altered))
+			if err := exchange(t, r, files[i], files[1-i], verdict.Altered); err != nil {
 				t.Fatalf("%v\nwriter: %s\nreader: %s", err, schemas[1-i].Text(), reader.Text())
 			}
 		}

@@ -23,6 +23,7 @@ type schema struct {
 	// descriptor is the FileDescriptorProto that clients load.
 	descriptor []byte
 	model      *model
+	positionForms
 }
 
 // Parse reads .proto text, or a FileDescriptorProto in base64. Each reference may have either form.
@@ -44,6 +45,7 @@ func shorten(err error) error {
 }
 
 func parse(in format.Input) (*schema, error) {
+	sent := in.Text
 	in, err := asText(in)
 	if err != nil {
 		return nil, err
@@ -67,14 +69,18 @@ func parse(in format.Input) (*schema, error) {
 		}
 	}
 	s := &schema{text: in.Text, model: newModel(compiled.File)}
-	if s.identity, err = printFile(file, declared); err != nil {
+	s.declaredEntries, s.wasDescriptor = compiled.DeclaredEntries, in.Text != sent
+	if s.identity, err = printFile(file, declared, s.declares); err != nil {
+		return nil, err
+	}
+	if err := s.printNumberings(file, declared); err != nil {
 		return nil, err
 	}
 	if s.descriptor, err = serialize(file, compiled.Missing); err != nil {
 		return nil, err
 	}
 	normalize(file)
-	if s.normalized, err = printFile(file, declared); err != nil {
+	if s.normalized, err = printFile(file, declared, s.declares); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -86,7 +92,8 @@ func (s *schema) Identity() string   { return s.identity }
 func (s *schema) LookupKey() string  { return s.normalized }
 
 func (s *schema) Bytes() int64 {
-	return int64(len(s.text) + len(s.identity) + len(s.normalized) + len(s.descriptor) + s.model.sizeBytes)
+	texts := len(s.text) + len(s.identity) + len(s.normalized)
+	return int64(texts + len(s.descriptor) + s.model.sizeBytes + s.positionForms.sizeBytes())
 }
 
 func (s *schema) Fields() (names []string) {
@@ -146,5 +153,5 @@ func (s *schema) withoutExtensions() (string, error) {
 			message.ExtensionRange = nil
 		}
 	})
-	return printFile(file, meta)
+	return printFile(file, meta, s.declares)
 }

@@ -34,6 +34,12 @@ func mustParse(t testing.TB, text string, references ...format.Reference) format
 	return s
 }
 
+// asStored returns what the registry makes of a new schema.
+func asStored(t testing.TB, s format.Schema, references ...format.Reference) format.Schema {
+	t.Helper()
+	return mustParse(t, s.(format.Positioned).AsSenderCounts(false), references...)
+}
+
 func formatted(t testing.TB, s format.Schema, name string) string {
 	t.Helper()
 	text, err := s.Formatted(name)
@@ -95,7 +101,7 @@ func checkRoundTrips(t testing.TB, s format.Schema, references ...format.Referen
 	equal(t, "the identity of the text", mustParse(t, s.Text(), references...).Identity(), s.Identity())
 	equal(t, "the identity of the printed text", mustParse(t, s.Identity(), references...).Identity(), s.Identity())
 	normalized := mustParse(t, s.Normalized(), references...)
-	equal(t, "the identity of the normalized text", normalized.Identity(), s.Normalized())
+	equal(t, "the identity of the normalized text", strings.TrimSuffix(normalized.Identity(), uncountedMark), s.Normalized())
 	equal(t, "its lookup key", normalized.LookupKey(), s.LookupKey())
 }
 
@@ -208,9 +214,10 @@ func TestTextAndDescriptorAreOneSchema(t *testing.T) {
 			checkRoundTrips(t, s, references...)
 			want := generated(t, text, references...)
 			for _, binary := range []string{inBase64(t, want), formatted(t, s, "serialized")} {
-				other := mustParse(t, binary, references...)
-				equal(t, "the descriptor's identity", other.Identity(), s.Identity())
-				equal(t, "the descriptor's text", other.Text(), s.Identity())
+				other := asStored(t, mustParse(t, binary, references...), references...)
+				stored := asStored(t, s, references...)
+				equal(t, "the descriptor's identity", other.Identity(), stored.Identity())
+				equal(t, "the descriptor's text", other.Text(), stored.Identity())
 			}
 			if references != nil {
 				equal(t, "the identity with a binary reference", mustParse(t, text, binaryReference).Identity(), s.Identity())

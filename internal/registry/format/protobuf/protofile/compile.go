@@ -84,7 +84,6 @@ func Compile(in format.Input) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.restoreMapEntries()
 
 	const perNodeBytes = 192
 	result := c.Result // a copy, so that the syntax trees are freed
@@ -157,12 +156,20 @@ func (c *compiler) linkText(name string) (linker.Result, error) {
 	}
 	restore()
 	defer file.RemoveAST()
-	if !strict {
-		_, err := options.InterpretOptionsLenient(file)
-		return file, err
+	if strict {
+		_, err = options.InterpretOptions(file, reporter.NewHandler(nil))
+	} else {
+		_, err = options.InterpretOptionsLenient(file)
 	}
-	if _, err := options.InterpretOptions(file, reporter.NewHandler(nil)); err != nil {
+	if err != nil {
 		return nil, err
+	}
+	if name == RootName {
+		// The root is linked last. Some options are valid only for a map, so this precedes their check.
+		c.restoreMapEntries()
+	}
+	if !strict {
+		return file, nil
 	}
 	return file, file.ValidateOptions(reporter.NewHandler(nil), &c.symbols)
 }

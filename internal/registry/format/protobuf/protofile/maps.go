@@ -10,24 +10,32 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// hideMapEntries takes the option map_entry, which the compiler refuses, out of a message and those
-// in it. It notes the messages in DeclaredEntries.
-func (c *compiler) hideMapEntries(message *ast.MessageNode, parent protoreflect.FullName) {
-	name := parent.Append(protoreflect.Name(message.Name.Val))
-	var kept []ast.MessageElement
-	for _, declaration := range message.Decls {
-		switch d := declaration.(type) {
-		case *ast.MessageNode:
-			c.hideMapEntries(d, name)
-		case *ast.OptionNode:
-			if d.Name.Parts[0].Value() == "map_entry" {
-				c.DeclaredEntries[name] = d.Val.Value() == ast.Identifier("true")
-				continue
-			}
+// hideMapEntries takes the option map_entry, which the compiler refuses, out of the messages in a
+// declaration. It notes those messages in DeclaredEntries.
+func (c *compiler) hideMapEntries(declaration ast.Node, scope protoreflect.FullName) {
+	switch d := declaration.(type) {
+	case *ast.MessageNode:
+		c.hideInBody(&d.MessageBody, scope.Append(protoreflect.Name(d.Name.Val)))
+	case *ast.GroupNode:
+		c.hideInBody(&d.MessageBody, scope.Append(protoreflect.Name(d.Name.Val)))
+	case *ast.OneofNode, *ast.ExtendNode: // they may have groups
+		for _, child := range d.(ast.CompositeNode).Children() {
+			c.hideMapEntries(child, scope)
 		}
+	}
+}
+
+func (c *compiler) hideInBody(body *ast.MessageBody, name protoreflect.FullName) {
+	var kept []ast.MessageElement
+	for _, declaration := range body.Decls {
+		if option, ok := declaration.(*ast.OptionNode); ok && option.Name.Parts[0].Value() == "map_entry" {
+			c.DeclaredEntries[name] = option.Val.Value() == ast.Identifier("true")
+			continue
+		}
+		c.hideMapEntries(declaration, name)
 		kept = append(kept, declaration)
 	}
-	message.Decls = kept
+	body.Decls = kept
 }
 
 // restoreMapEntries gives the option back in the linked files. A declared entry that does not follow

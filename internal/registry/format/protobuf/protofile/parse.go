@@ -76,9 +76,7 @@ func (c *compiler) parse(name string) (err error) {
 		return err
 	}
 	for _, declaration := range file.tree.Decls {
-		if message, ok := declaration.(*ast.MessageNode); ok {
-			c.hideMapEntries(message, packageName)
-		}
+		c.hideMapEntries(declaration, packageName)
 	}
 	for i := 0; i < len(file.imports) && err == nil; i++ {
 		err = c.parse(file.imports[i].Name.AsString())
