@@ -66,9 +66,10 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 	}
 	vetRemoval := func(topic *meta.KafkaTopic) error { return admin.VetRemoval(s.config, s.policies, topic) }
 	var predates func(meta.Object) bool
+	var survivor func(context.Context, meta.Object) (meta.Object, error)
 	if store, ok := o.upstream.(resourcecache.RemoteStore); ok {
 		store.EndWatchesAtGaps()
-		predates = store.Predates
+		predates, survivor = store.Predates, store.Survivor
 	}
 	cache, err := resourcecache.Open(resourcecache.Options{
 		Upstream: o.upstream, Volume: removals, Logger: s.logger, Clock: time.Now,
@@ -80,6 +81,8 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 		InternalTopicsMayGrow: s.config.ControllerUnstableAllowInternalCoordinatorPartitionIncrease,
 		Predates:              predates,
 		LostTopics:            removals.LostTopics,
+		KeptTopics:            removals.KeptTopics,
+		Survivor:              survivor,
 		SaveMissing:           newMissingSaver(home, o.self.CacheDir, s.logger).save,
 		IsController:          func() bool { return o.pool.Log().Current().Controller == s.config.NodeID },
 	})

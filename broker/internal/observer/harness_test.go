@@ -12,6 +12,7 @@ import (
 
 	"kaas/broker/internal/served"
 	"kaas/codec/batch"
+	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
@@ -26,6 +27,8 @@ type harness struct {
 	dir     string
 	options Options
 	running bool
+	// fs is the file system of the log store. nil is the real one.
+	fs vfs.FS
 }
 
 // newHarness returns an observer that start starts. Without resources it is in dev mode.
@@ -51,7 +54,7 @@ func (h *harness) start() {
 	h.t.Helper()
 	o := h.options
 	store, err := logstore.Open(context.Background(),
-		logstore.Options{Dirs: []string{h.dir}, Logger: o.Logger, BrokerID: 1})
+		logstore.Options{FS: h.fs, Dirs: []string{h.dir}, Logger: o.Logger, BrokerID: 1})
 	testutil.Must(h.t, err)
 	o.Store, o.Images, o.Catalog = store, &meta.Images{}, &served.Catalog{}
 	o.Catalog.Init(o.Images)

@@ -39,8 +39,6 @@ func newStandalone(o *Observer) *standalone {
 	s.keeper = trash.Keeper{
 		Dir:         s.bin.Dir(),
 		RetentionMs: o.Config.TopicTrashRetentionMs,
-		LogDirs:     o.Store.Dirs(),
-		Usage:       o.Store.Usage,
 		Logger:      o.Logger,
 		Clock:       o.Clock,
 	}

@@ -2,12 +2,11 @@ package observer
 
 import (
 	"errors"
-	"slices"
 	"testing"
 	"time"
 
 	"kaas/broker/internal/served"
-	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
 	"kaas/internal/service/trash"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
@@ -20,31 +19,26 @@ func takeOverObserver(tb *harness) *standalone {
 	return tb.mode.(*standalone)
 }
 
-func TestOldestTrashGoesWhenSpaceIsShort(t *testing.T) {
+// crowdedFS has 1 GiB of 1 TiB free.
+type crowdedFS struct{ vfs.FS }
+
+func (crowdedFS) Usage(string) (totalBytes, usableBytes int64, err error) {
+	return 1 << 40, 1 << 30, nil
+}
+
+func TestTrashStaysWhenSpaceIsShort(t *testing.T) {
 	t.Parallel()
-	tb := startHarness(t, newMemoryResources())
+	tb := newHarness(t, newMemoryResources())
+	tb.fs = crowdedFS{vfs.OS}
+	tb.start()
 	o := takeOverObserver(tb)
-	for i, name := range []string{"newest", "oldest", "middle"} {
-		topic := readyTopic(name, byte(i+1), 1, nil)
-		if _, err := tb.Store.Ensure(name, topic.Status.TopicID, 0, logstore.DefaultConfig()); err != nil {
-			t.Fatal(err)
-		}
-		age := map[string]time.Duration{"oldest": time.Hour, "middle": time.Minute}[name]
-		if err := o.bin.Put(trash.NewEntry(topic, time.Now().Add(-age), 1000, nil)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var usable int64
-	o.keeper.Usage = func(string) (int64, int64, error) { return 1 << 40, usable, nil }
-	for _, step := range []struct {
-		usable int64
-		left   int
-	}{{limits.TrashFreeBytes, 3}, {limits.TrashFreeBytes - 1500, 1}, {0, 1}} { // the last falls into the pause
-		usable = step.usable
-		o.pollTrash(t.Context())
-		if entries := slices.Collect(o.bin.Items()); len(entries) != step.left || o.bin.Get(meta.UUID{1}) == nil || len(tb.Store.All()) != step.left {
-			t.Fatalf("%d bytes free: %d entries and %d partitions left, want %d", step.usable, len(entries), len(tb.Store.All()), step.left)
-		}
+	topic := readyTopic("ledger", 1, 1, nil)
+	_, err := tb.Store.Ensure("ledger", topic.Status.TopicID, 0, logstore.DefaultConfig())
+	testutil.Must(t, err)
+	testutil.Must(t, o.bin.Put(trash.NewEntry(topic, time.Now().Add(-time.Hour), 1000, nil)))
+	o.pollTrash(t.Context())
+	if o.bin.Len() != 1 || tb.Store.Get("ledger", 0) == nil {
+		t.Error("the topic was purged before its time")
 	}
 }
 
@@ -89,7 +83,7 @@ func TestVanishedResourceKeepsItsLogs(t *testing.T) {
 	}
 }
 
-func TestSetAsideDataIsNotEvicted(t *testing.T) {
+func TestSetAsideDataDoesNotExpire(t *testing.T) {
 	t.Parallel()
 	tb := startHarness(t, newMemoryResources())
 	o := takeOverObserver(tb)
@@ -100,9 +94,8 @@ func TestSetAsideDataIsNotEvicted(t *testing.T) {
 	if err := o.bin.Put(trash.NewSetAsideEntry("ledger", id, 1, time.Now().AddDate(-1, 0, 0), 1000)); err != nil {
 		t.Fatal(err)
 	}
-	o.keeper.Usage = func(string) (int64, int64, error) { return 1 << 40, 0, nil }
 	if o.pollTrash(t.Context()); o.bin.Get(id) == nil || tb.Store.Get("ledger", 0) == nil {
-		t.Error("data that nobody removed was purged by age or for space")
+		t.Error("data that nobody removed was purged by age")
 	}
 }
 

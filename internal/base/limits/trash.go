@@ -4,16 +4,15 @@ import "time"
 
 // Bounds of the trash, which keeps topics whose manifests were removed.
 const (
-	// TrashPoll is how often a broker with topics in its trash looks for expired entries, for requests of
-	// `kaas trash` and at the free space.
+	// TrashPoll is how often a broker with topics in its trash looks for expired entries and for requests
+	// of `kaas trash`.
 	TrashPoll = time.Second
-	// TrashFreeShare is the fraction of a volume that must be free. If free space is below both this
-	// and TrashFreeBytes, topics in the trash are purged early.
+	// TrashFreeShare is the fraction of a volume that `kaas restore --topic` and `kaas doctor volume`
+	// leave free for the broker, up to TrashFreeBytes.
 	//
-	// A fraction alone would empty the trash at once on a large, well filled disk with plenty of
-	// space.
+	// A fraction alone would refuse them on a large, well filled disk with plenty of space.
 	TrashFreeShare = 10
-	// TrashFreeBytes is the free space above which topics in the trash are never purged early.
+	// TrashFreeBytes is the most free space that TrashFreeShare asks for.
 	TrashFreeBytes = 2 << 30
 	// TrashReservation keeps an entry from being purged after its manifest has come back, until it is served.
 	TrashReservation = time.Minute

@@ -23,7 +23,7 @@ type Removal struct {
 	At      time.Time `json:"at"`
 	// Manifest is the last KafkaTopic of a topic in the trash, with its status.
 	Manifest json.RawMessage `json:"manifest,omitempty"`
-	// Keep exempts the entry from expiry and eviction.
+	// Keep exempts the entry from expiry.
 	Keep bool `json:"keep,omitempty"`
 	// Lost says that the resource went with all others. The next resource of the name restores the topic.
 	Lost bool `json:"lost,omitempty"`

@@ -36,6 +36,9 @@ type cluster struct {
 	brokers []*node
 	api     map[string]*meta.KafkaTopic
 	refusal error
+	// elsewhere has the resources that exist outside the cluster's view, and forbidden is the error of asking for one.
+	elsewhere map[string]*meta.KafkaTopic
+	forbidden error
 
 	mu sync.Mutex
 	// offsets are the content of __consumer_offsets.
@@ -67,7 +70,7 @@ func newCluster(t *testing.T) *cluster {
 			Log: c.log, Self: assignment.IncarnationID(id + 1), NodeID: id, Store: store, Pool: n, Trash: c.dir,
 			RetentionMs: time.Hour.Milliseconds(), Logger: obs.Discard(), Clock: func() time.Time { return c.now },
 		})
-		n.cache, n.broker, n.upkeep.space.read = n, n, func(string) (int64, int64, error) { return 100, 100, nil }
+		n.cache, n.broker = n, n
 		c.brokers = append(c.brokers, n)
 		c.update(func(change *assignment.Change) {
 			change.Controller = 0
@@ -239,8 +242,11 @@ func (n *node) Get(_ context.Context, _ meta.Kind, name string) (meta.Object, er
 	return nil, meta.ErrNotFound
 }
 
-func (n *node) Dir(string, assignment.IncarnationID) (string, bool) {
-	return n.options.Store.Dirs()[0], true
+func (n *node) Survivor(_ context.Context, last meta.Object) (meta.Object, error) {
+	if topic := n.c.elsewhere[last.Meta().Name]; topic != nil {
+		return topic, nil
+	}
+	return nil, n.c.forbidden
 }
 
 // ReadSizes reports 100 bytes for each partition.

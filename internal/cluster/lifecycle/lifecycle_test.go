@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"kaas/internal/base/absence"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/service/trash"
@@ -173,9 +172,9 @@ func TestRequests(t *testing.T) {
 	c.expect(orders, gone)
 }
 
-func TestExpiryAndEviction(t *testing.T) {
+func TestExpiry(t *testing.T) {
 	c := newCluster(t)
-	expires, kept, older, newer := c.create("expires"), c.create("kept"), c.create("older"), c.create("newer")
+	expires, kept, late := c.create("expires"), c.create("kept"), c.create("late")
 	c.remove(kept, c.brokers[0])
 	c.brokers[0].departures[0].EmptyList = true
 	c.remove(expires, c.brokers...)
@@ -187,14 +186,12 @@ func TestExpiryAndEviction(t *testing.T) {
 	c.expect(expires, gone)
 	c.expect(kept, inBin)
 
-	c.kill(c.brokers[2]) // so each entry has 100 bytes
-	for _, topic := range []*meta.KafkaTopic{older, newer} {
-		c.remove(topic, c.brokers...)
-		c.expect(topic, "trashed, 1 open, 3 on disk, offsets [2]")
-	}
-	c.brokers[0].upkeep.keeper.Usage = func(string) (int64, int64, error) { return 1000, 1000/limits.TrashFreeShare - 1, nil }
-	c.expect(older, "deleted, 1 open, 1 on disk, offsets [2]")
-	c.expect(newer, "trashed, 1 open, 3 on disk, offsets [2]")
+	c.kill(c.brokers[2])
+	c.remove(late, c.brokers...)
+	c.expect(late, "trashed, 1 open, 3 on disk, offsets [2]")
+	mustContain(t, c.list(), late.Status.TopicID.String()+" 3 100 ") // the size comes from the dead holder's report
+	c.now = c.now.Add(time.Hour)
+	c.expect(late, "deleted, 1 open, 1 on disk, offsets [2]")
 	c.expect(kept, inBin)
 }
 

@@ -34,6 +34,7 @@ type Cache interface {
 	Topic(name string) *meta.KafkaTopic
 	Departures() []resourcecache.Departure
 	VolumeChanged()
+	Survivor(ctx context.Context, last meta.Object) (meta.Object, error)
 }
 
 // Broker is what a Manager needs of *broker.Broker. A shard is a partition of __consumer_offsets.
@@ -51,7 +52,6 @@ type Broker interface {
 
 // Pool is what a Manager needs of *sharedvolume.Pool.
 type Pool interface {
-	Dir(volume string, id assignment.IncarnationID) (string, bool)
 	ReadSizes(id assignment.IncarnationID) (sharedvolume.Sizes, error)
 }
 
@@ -109,11 +109,8 @@ func New(o Options) *Manager {
 		options: o, log: o.Log, logger: o.Logger,
 		cacheChanged: make(chan struct{}, 1), reservations: map[meta.UUID]reservation{},
 	}
-	m.upkeep.space = freeSpace{read: o.Store.Usage, clock: o.Clock, last: map[string]spaceReading{}}
-	m.upkeep.keeper = trash.Keeper{
-		Dir: o.Trash, RetentionMs: o.RetentionMs, LogDirs: o.Store.Dirs(),
-		Usage: m.upkeep.space.usage, Logger: o.Logger, Clock: o.Clock,
-	}
+	m.upkeep.inquiries = inquiries{}
+	m.upkeep.keeper = trash.Keeper{Dir: o.Trash, RetentionMs: o.RetentionMs, Logger: o.Logger, Clock: o.Clock}
 	m.requests = m.upkeep.keeper
 	m.warnings.Every = limits.ResourceCacheWarningInterval
 	return m

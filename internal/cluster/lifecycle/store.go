@@ -13,14 +13,18 @@ import (
 type store struct {
 	*Manager
 	state *assignment.State
-	edits []edit
+	// inquiries is set for expiry.
+	inquiries inquiries
+	edits     []edit
 }
 
-// Items keeps the topics whose resources this broker's cache still, or again, has.
+// Items keeps the topics whose resources this broker's cache still, or again, has, and those whose
+// resources are not known to be deleted.
 func (s *store) Items() iter.Seq[trash.Item] {
 	return func(yield func(trash.Item) bool) {
 		for it := range trash.Assigned(s.state) {
-			it.Keep = it.Keep || s.cachedResource(s.state.Topics[it.ID]) != nil
+			t := s.state.Topics[it.ID]
+			it.Keep = it.Keep || s.cachedResource(t) != nil || !s.inquiries.of(t).deleted
 			if !yield(it) {
 				return
 			}
@@ -35,15 +39,6 @@ func (s *store) Requests() (requests []trash.Request, _ error) {
 		}
 	}
 	return requests, nil
-}
-
-func (s *store) Dirs(it trash.Item) (dirs []string, _ error) {
-	for _, p := range s.state.Topics[it.ID].Partitions {
-		if dir, mounted := s.options.Pool.Dir(p.Volume, s.options.Self); mounted {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs, nil
 }
 
 // Restore leaves the request to the controller, which alone writes resources.

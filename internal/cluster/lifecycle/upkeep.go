@@ -15,8 +15,8 @@ import (
 	"kaas/meta"
 )
 
-// idleVolumePoll is how often the controller lists the trash directory and reads the free space while
-// nothing changes. Managed volumes bill each operation.
+// idleVolumePoll is how often the controller lists the trash directory while nothing changes.
+// Managed volumes bill each operation.
 const idleVolumePoll = 30 * time.Second
 
 // upkeepState belongs to the goroutine of doUpkeep.
@@ -28,7 +28,7 @@ type upkeepState struct {
 	// sweptAt and sweptVersion are the time and the log's version of the last sweep.
 	sweptAt      time.Time
 	sweptVersion int64
-	space        freeSpace
+	inquiries    inquiries
 	keeper       trash.Keeper
 }
 
@@ -73,10 +73,11 @@ func (m *Manager) tend(ctx context.Context, state *assignment.State, topics []*a
 	entries := trashed(topics)
 	edits, err := m.sizesOfDeadHolders(state, entries)
 	if mayExpire { // a resource may have come back while the broker was down
-		s := &store{Manager: m, state: state}
+		kept, askErr := m.keepSurvivors(ctx, state, entries)
+		s := &store{Manager: m, state: state, inquiries: u.inquiries}
 		forgotten, noteErr := m.forget(topics)
-		err = errors.Join(err, noteErr, u.keeper.Expire(s))
-		edits = slices.Concat(edits, s.edits, forgotten)
+		err = errors.Join(err, askErr, noteErr, u.keeper.Expire(s))
+		edits = slices.Concat(edits, kept, s.edits, forgotten)
 	}
 	if len(entries) > 0 {
 		err = errors.Join(err, u.keeper.PublishRetention())

@@ -3,12 +3,14 @@ package lifecycle
 import (
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/k8s/resourcecache"
 	"kaas/internal/testkit/testutil"
+	"kaas/meta"
 )
 
 // watchedFS calls before ahead of each listing and each open.
@@ -29,36 +31,43 @@ func (f watchedFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 
 func TestIdleTrashRarelyUsesTheVolume(t *testing.T) {
 	c := newCluster(t)
-	calls, readings, usableBytes := 0, 0, int64(1<<40)
+	calls := 0
 	for _, n := range c.brokers {
 		n.options.Trash.FS = watchedFS{vfs.OS, func() { calls++ }}
-		n.upkeep.space.read = func(string) (int64, int64, error) {
-			readings++
-			return 1 << 40, usableBytes, nil
-		}
 	}
 	orders := c.create("orders")
 	c.remove(orders, c.brokers...)
 	c.expect(orders, inBin)
 
 	const passes = int(idleVolumePoll / limits.TrashPoll)
-	measure := func(writtenBytes int64) {
-		for range 2 { // the first period adapts to the load
-			calls, readings = 0, 0
-			for range passes {
-				usableBytes -= writtenBytes
-				c.settle()
-			}
+	for range 2 { // the first period has the sweep after the removal
+		calls = 0
+		for range passes {
+			c.settle()
 		}
 	}
-	measure(0)
-	if calls != 1 || readings != 1 {
-		t.Errorf("idle: %d calls of the trash and %d readings of the free space", calls, readings)
+	if calls != 1 {
+		t.Errorf("%d calls of the idle trash", calls)
 	}
-	measure(spaceNoiseBytes)
-	if readings != passes {
-		t.Errorf("%d readings in %d passes while the volume fills", readings, passes)
-	}
+}
+
+func TestTopicExpiresOnlyAfterItsDeletionIsConfirmed(t *testing.T) {
+	c := newCluster(t)
+	relabelled, deleted := c.create("relabelled"), c.create("deleted")
+	c.elsewhere, c.forbidden = map[string]*meta.KafkaTopic{"relabelled": relabelled}, meta.ErrForbidden
+	c.remove(relabelled, c.brokers...)
+	c.remove(deleted, c.brokers...)
+	c.expect(deleted, inBin)
+	c.now = c.now.Add(2 * time.Hour)
+	c.expect(deleted, inBin)
+
+	c.forbidden = nil
+	c.now = c.now.Add(idleVolumePoll)
+	c.expect(deleted, gone)
+	c.expect(relabelled, inBin)
+	mustContain(t, c.list(), " never ")
+	c.apply(relabelled, c.brokers...)
+	c.expect(relabelled, restored)
 }
 
 // laterDeparture is a cache that sees one more resource go when seen is set.

@@ -1,9 +1,14 @@
 package kubestore
 
-import "kaas/meta"
+import (
+	"context"
+	"errors"
+
+	"kaas/meta"
+)
 
 // EndWatchesAtGaps makes watches end instead of getting the difference after an outage. Each Deleted
-// event is then a deletion that the API server has reported. Call it before the first List or Watch.
+// event is then one that the API server has sent. Call it before the first List or Watch.
 func (s *Store) EndWatchesAtGaps() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -21,4 +26,26 @@ func (s *Store) Predates(object meta.Object) bool {
 	defer c.mu.Unlock()
 	state := c.sourceOf(object.Meta().Namespace)
 	return state != nil && state.version != 0 && state.version < parseVersion(object.Meta().ResourceVersion)
+}
+
+// Survivor returns the present state of an object that the store once had, whatever its label is now,
+// or nil if it was deleted. One in a namespace that is not watched cannot be read, and counts as unchanged.
+func (s *Store) Survivor(ctx context.Context, last meta.Object) (meta.Object, error) {
+	at, err := s.scope.locate(last.ResourceKind(), last.Meta().Name)
+	if err != nil {
+		return last, nil // its name was valid, so the namespace is the reason
+	}
+	found, err := s.do(ctx, at, s.api.Get().AbsPath(at.path()))
+	if errors.Is(err, meta.ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	now := found.object.Meta()
+	awaitsFinalizer := !found.ours && s.scope.selects(at.kind, now.Labels)
+	if now.UID != last.Meta().UID || awaitsFinalizer {
+		return nil, nil
+	}
+	return found.object, nil
 }

@@ -83,6 +83,10 @@ type Options struct {
 	Predates func(meta.Object) bool
 	// LostTopics returns, by Kafka name, the topics in the trash that the next resource of that name restores.
 	LostTopics func() map[string]*meta.KafkaTopic
+	// KeptTopics returns, by the UID of their resources, the topics in the trash that do not expire.
+	KeptTopics func() map[string]*meta.KafkaTopic
+	// Survivor is Cache.Survivor. Without it, only a deletion takes an object from the upstream store.
+	Survivor func(ctx context.Context, last meta.Object) (meta.Object, error)
 	// SaveMissing gets the users or configurations that a list lacks, before the cache forgets them. It
 	// must not change the objects or call the cache.
 	SaveMissing func(kind meta.Kind, objects []meta.Object)
@@ -208,6 +212,7 @@ func (c *Cache) newLoop(kind meta.Kind) *listwatch.Loop {
 		Apply: func(ctx context.Context, batch iter.Seq[meta.Event]) {
 			pace.Sleep(ctx, rest.Left())
 			events := slices.Collect(batch)
+			survivors := c.survivingConfigs(ctx, events)
 			c.writeMu.Lock()
 			defer c.writeMu.Unlock()
 			if kind == meta.KindTopic {
@@ -216,7 +221,7 @@ func (c *Cache) newLoop(kind meta.Kind) *listwatch.Loop {
 					rest.Begin(len(c.topics.resources))
 				}
 			} else {
-				c.applyObjects(kind, events)
+				c.applyObjects(kind, events, survivors)
 			}
 		},
 		BeforeWait: func(context.Context) {

@@ -158,7 +158,7 @@ func (f *fixture) event(what meta.EventType, objects ...meta.Object) {
 	if kind := objects[0].ResourceKind(); kind == meta.KindTopic {
 		f.applyTopics(events)
 	} else {
-		f.applyObjects(kind, events)
+		f.applyObjects(kind, events, nil)
 	}
 }
 

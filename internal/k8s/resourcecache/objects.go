@@ -50,26 +50,28 @@ func (c *Cache) syncObjects(kind meta.Kind, objects []meta.Object) {
 		slices.SortFunc(missing, compareNames)
 		c.options.SaveMissing(kind, missing)
 	}
-	c.changeObjects(kind, events, causeMissing)
+	c.changeObjects(kind, events, func(string) cause { return causeMissing })
+}
+
+// applyObjects takes the deletion of these survivors for a loss.
+// +checklocks:c.writeMu
+func (c *Cache) applyObjects(kind meta.Kind, events []meta.Event, survivors map[string]bool) {
+	c.changeObjects(kind, events, func(name string) cause {
+		if c.topics.tornDown || survivors[name] {
+			return causeMissing
+		}
+		return causeRemoved
+	})
 }
 
 // +checklocks:c.writeMu
-func (c *Cache) applyObjects(kind meta.Kind, events []meta.Event) {
-	why := causeRemoved
-	if c.topics.tornDown {
-		why = causeMissing
-	}
-	c.changeObjects(kind, events, why)
-}
-
-// +checklocks:c.writeMu
-func (c *Cache) changeObjects(kind meta.Kind, events []meta.Event, why cause) {
+func (c *Cache) changeObjects(kind meta.Kind, events []meta.Event, why func(name string) cause) {
 	var changes []change
 	for _, event := range events {
 		if event.Object == nil {
 			continue
 		}
-		for _, next := range c.objectChanges(kind, event, why) {
+		for _, next := range c.objectChanges(kind, event, why(event.Object.Meta().Name)) {
 			c.file.set(next.key, next.entry)
 			changes = append(changes, next)
 		}

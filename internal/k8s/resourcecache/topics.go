@@ -250,6 +250,8 @@ type decisions struct {
 	namesInUse map[string]meta.UUID
 	// lost is the result of lostTopics, made when it is first needed.
 	lost map[string]topicData
+	// kept is the result of Options.KeptTopics, likewise.
+	kept map[string]*meta.KafkaTopic
 }
 
 // growth is a new topic or a higher partition count. It must be durable before it is served.
@@ -379,6 +381,14 @@ func (c *Cache) whyItWaits(d *decisions, name string, claim *meta.KafkaTopic) (s
 	// A topic that other brokers have begun to serve keeps its name.
 	if data, ok := d.lost[name]; ok && data.id != id && !volume.HasData(name, id) && !c.asksForTrashed(claim, data.id) {
 		return "the trash has the records of this name, whose resource was lost; " + needsID(claim, data), newRequest(claim, data)
+	}
+	if d.kept == nil && c.options.KeptTopics != nil {
+		d.kept = c.options.KeptTopics()
+	}
+	// Another cluster's operator, or a conflict of names, may have cleared the status while it was away.
+	if kept := d.kept[claim.Metadata.UID]; kept != nil && kept.Status.TopicName == name && volume.Trashed(id) == nil &&
+		!volume.HasData(name, id) && !c.asksForTrashed(claim, kept.Status.TopicID) {
+		return "the trash has the records of this resource; " + needsID(claim, dataOf(kept)), newRequest(claim, dataOf(kept))
 	}
 	if !inForce(claim) {
 		return "", nil

@@ -183,9 +183,6 @@ func (b *Bin) SetRestoring(id meta.UUID, restoring bool) (was bool) {
 // Dir is the directory of the entries.
 func (b *Bin) Dir() Dir { return b.dir }
 
-// Dirs implements Store.
-func (b *Bin) Dirs(it Item) ([]string, error) { return b.logs.Locate(it.Name, it.ID, it.Partitions) }
-
 // Len is the number of entries.
 func (b *Bin) Len() int {
 	b.mu.Lock()

@@ -1,5 +1,5 @@
 // Package trash has the rules for topics whose resources were removed without a DeleteTopics request:
-// when they expire or are evicted, how requests are answered, how a resource comes back, and what
+// when they expire, how requests are answered, how a resource comes back, and what
 // `kaas trash` prints. The records stay in the log store, in directories that are set aside.
 //
 // A Keeper applies the rules in a broker, through a Store. A Client is `kaas trash`, which reaches the

@@ -19,7 +19,7 @@ type Item struct {
 	Partitions int32
 	RemovedAt  time.Time
 	SizeBytes  int64
-	// Keep exempts the topic from expiry and eviction, because nobody is known to have removed it.
+	// Keep exempts the topic from expiry, because nobody is known to have removed it.
 	Keep bool
 	// Lost says that the next resource of this name gets the records.
 	Lost bool

@@ -13,10 +13,6 @@ import (
 	"kaas/meta"
 )
 
-// trashEvictionPause is the wait after an eviction. Space is freed in the background, and without the wait
-// the same shortage would evict further entries.
-const trashEvictionPause = 10 * time.Second
-
 // ErrReserved refuses to purge a topic whose resource has come back.
 var ErrReserved = errors.New("the topic is being restored")
 
@@ -28,8 +24,6 @@ type Store interface {
 	Items() iter.Seq[Item]
 	// Requests returns those that wait for an answer.
 	Requests() ([]Request, error)
-	// Dirs returns the log directories that have partitions of the topic.
-	Dirs(Item) ([]string, error)
 	// Restore gives the topic a resource. The request stays until the topic has left the trash.
 	Restore(ctx context.Context, it Item, replace bool) error
 	// Purge destroys the topic, or returns ErrReserved if its resource is on its way.
@@ -44,15 +38,10 @@ type Keeper struct {
 	Dir Dir
 	// RetentionMs is topic.trash.retention.ms.
 	RetentionMs int64
-	LogDirs     []string
-	// Usage is logstore.Store.Usage.
-	Usage  func(dir string) (totalBytes, usableBytes int64, err error)
-	Logger *slog.Logger
-	Clock  func() time.Time
+	Logger      *slog.Logger
+	Clock       func() time.Time
 
 	retentionPublished bool
-	// evictAfter delays the next eviction, see trashEvictionPause.
-	evictAfter time.Time
 }
 
 // AnswerRequests carries out or refuses what `kaas trash` has asked for.
@@ -84,28 +73,20 @@ func (k *Keeper) AnswerRequests(ctx context.Context, s Store) error {
 	return err
 }
 
-// Expire purges the topics whose retention has passed, and then the oldest ones on volumes that are
-// short of space, until they make up the shortfall. It leaves those that a request waits for.
+// Expire purges the topics whose retention has passed, except those that a request waits for. A lack of
+// space is no reason: the removal of a manifest may be an accident, and has not made the volume fuller.
 func (k *Keeper) Expire(s Store) error {
 	items := slices.SortedFunc(s.Items(), oldestFirst)
 	requests, err := s.Requests()
-	if err != nil || len(items) == 0 {
+	if err != nil {
 		return err
 	}
-	short := k.shortfalls()
 	for _, it := range items {
-		if slices.ContainsFunc(requests, func(r Request) bool { return r.ID == it.ID }) {
+		reason := k.reasonToPurge(it)
+		if reason == "" || slices.ContainsFunc(requests, func(r Request) bool { return r.ID == it.ID }) {
 			continue
 		}
-		reason, failure := k.reasonToPurge(s, it, short)
-		if reason != "" {
-			failure = k.purge(s, it, reason)
-		}
-		if reason != "" && failure == nil {
-			for dir := range short { // all of them, since several log directories may share a file system
-				short[dir] -= it.SizeBytes
-			}
-		} else if failure != nil && !errors.Is(failure, ErrReserved) {
+		if failure := k.purge(s, it, reason); failure != nil && !errors.Is(failure, ErrReserved) {
 			err = errors.Join(err, fmt.Errorf("topic %s: %w", it.Name, failure))
 		}
 	}
@@ -113,42 +94,19 @@ func (k *Keeper) Expire(s Store) error {
 }
 
 // reasonToPurge returns "" for a topic that stays.
-func (k *Keeper) reasonToPurge(s Store, it Item, short map[string]int64) (string, error) {
+func (k *Keeper) reasonToPurge(it Item) string {
 	switch expiry, expires := it.Expiry(k.RetentionMs); {
 	case it.Purging:
-		return "its purge was interrupted", nil
+		return "its purge was interrupted"
 	case expires && !k.Clock().Before(expiry):
-		return "topic.trash.retention.ms has passed", nil
-	case it.Keep || it.SizeBytes == 0 || len(short) == 0:
-		return "", nil
+		return "topic.trash.retention.ms has passed"
 	}
-	dirs, err := s.Dirs(it)
-	if err != nil || !slices.ContainsFunc(dirs, func(dir string) bool { return short[dir] > 0 }) {
-		return "", err
-	}
-	return "its volume is short of space", nil
+	return ""
 }
 
-// Shortfall returns the bytes that a volume lacks. If it is positive, topics in the trash are purged early.
+// Shortfall returns the bytes that a volume lacks of the space that a restore into the trash leaves free.
 func Shortfall(totalBytes, usableBytes int64) int64 {
 	return min(totalBytes/limits.TrashFreeShare, limits.TrashFreeBytes) - usableBytes
-}
-
-// shortfalls returns the bytes that log directories lack.
-func (k *Keeper) shortfalls() map[string]int64 {
-	now, short := k.Clock(), map[string]int64{}
-	if now.Before(k.evictAfter) {
-		return nil
-	}
-	for _, dir := range k.LogDirs {
-		// An error leaves the directory out: it says nothing about space, and /readyz reports it.
-		if total, usable, err := k.Usage(dir); err == nil {
-			if lacking := Shortfall(total, usable); lacking > 0 {
-				short[dir], k.evictAfter = lacking, now.Add(trashEvictionPause)
-			}
-		}
-	}
-	return short
 }
 
 func (k *Keeper) purge(s Store, it Item, reason string) error {

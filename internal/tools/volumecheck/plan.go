@@ -85,7 +85,7 @@ func (m *meter) plan(o Options) (detail string, err error) {
 	if err != nil {
 		return "", err
 	}
-	// A broker empties its trash early when space is short, which a measurement must not cause.
+	// A broker may be running on the volume, and needs space for its records.
 	reserved := max(volumeCheckFreeBytes, trash.Shortfall(total, 0))
 	m.spaceBytes = min((usable-reserved)/2, maxSpaceBytes)
 	if total == 0 { // the size is unknown
