@@ -154,7 +154,7 @@ Run it on the broker's machine or in a pod that mounts its volumes. It reads log
 	})
 	cmd.Flags().BoolVar(&full, "full", false, "copy everything again, such as after damage to the backup")
 	cmd.Flags().BoolVar(&force, "force", false,
-		"take the prefix back from a restore or a clone of this cluster; implies --full")
+		"take the prefix for this volume, although it is a copy or another volume has it; implies --full")
 	cmd.Flags().BoolVar(&release, "release", false,
 		"let the tiered segments expire that are reserved for other copies of this volume")
 	return cmd

@@ -39,9 +39,10 @@ No broker starts on them until the restore has finished, and an interrupted rest
 when it is run again. A standalone broker or a cluster can start on the result. For a cluster,
 add --kubernetes, which also creates the resources that Kubernetes lacks.
 
-From a bucket it restores the newest cut, or that of --at. The restored volume then owns
-the prefix, and the old volume's backup is refused until kaas backup --force takes it back.
-Use --copy for a drill: it downloads everything and leaves the bucket as it is.
+From a bucket it restores the newest cut, or that of --at. If the configuration names that
+bucket in object.storage.url, the restored volume takes the old one's place and owns the
+prefix. Otherwise, or with --copy, it is a copy: everything is downloaded, and the bucket
+stays as it is.
 
 With --topic it puts one topic into the trash of an existing broker or cluster, which may
 run meanwhile. kaas trash restore then brings it back with its records, configuration and
@@ -56,7 +57,7 @@ log.dirs comes from --config, KAFKA_ environment variables and --override; the d
   kaas restore s3://backups/kaas --list
   kaas restore s3://backups/kaas --at 2026-01-31T12:00:00Z --config server.properties
   kaas restore s3://backups/kaas --topic orders --at 30m --config server.properties
-  kaas restore s3://backups/kaas --copy --override log.dirs=/tmp/drill`,
+  kaas restore s3://backups/kaas --override log.dirs=/tmp/drill`,
 		RunE: f.run,
 	})
 	flags := cmd.Flags()
@@ -65,7 +66,7 @@ log.dirs comes from --config, KAFKA_ environment variables and --override; the d
 	flags.String("at", "", "use the bucket's newest cut at or before this `time`, such as 2026-01-31T12:00:00Z, or an age such as 90m")
 	flags.Var(onceName(&f.topic), "topic", "put only the topic with this `name` or id into the trash of an existing broker or cluster")
 	flags.BoolVar(&f.copy, "copy", false, "download everything and leave the bucket to its cluster; a broker on the copy cannot back up there")
-	flags.BoolVar(&f.force, "force", false, "take the bucket even from a cluster that still archives to it")
+	flags.BoolVar(&f.force, "force", false, "take the prefix even if a cluster still archives to it, or the configuration does not name it")
 	flags.BoolVar(&f.skipDamaged, "skip-damaged", false, "give up the records that are missing or corrupt in the backup, and restore all others")
 	flags.DurationVar(&f.retryTime, "retry-for", 10*time.Minute, "repeat a request for this `duration` while the bucket throttles, fails or is away")
 	flags.BoolVar(&f.kubernetes, "kubernetes", false, "also create the topics, users and configuration that Kubernetes lacks; all brokers must be stopped")
@@ -148,6 +149,11 @@ func (f *restoreFlags) run(cmd *cobra.Command, args []string) error {
 func (f *restoreFlags) restore(ctx context.Context, cmd *cobra.Command, o backup.Options, cfg *config.Broker) error {
 	o.NodeID, o.ForceNodeID = cfg.NodeID, cfg.IsSet("node.id")
 	o.Copy, o.Force, o.SkipDamaged = f.copy, f.force, f.skipDamaged
+	if o.Bucket != nil && o.BrokerURL == "" && !o.Copy && !o.Force {
+		o.Copy = true
+		fmt.Fprintf(o.Progress, "the configuration names no bucket, so this is a copy and leaves %s alone; "+
+			"to continue that backup, restore with object.storage.url=%[1]s\n", o.Bucket)
+	}
 	o.Interval = millis.Duration(cfg.ObjectStorageIntervalMs)
 	if f.kubernetes {
 		client, err := kubeclient.Connect(f.connection)

@@ -3,6 +3,7 @@
 package objectstorage
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -79,6 +80,35 @@ func TestRunningClusterTakesItsPrefixBack(t *testing.T) {
 	}
 	production.read("orders", 0, 5)
 	k.wantOnly(5)
+}
+
+func TestCopiesLeaveThePrefixToProduction(t *testing.T) {
+	t.Parallel()
+	k := newBucket(t)
+	production := k.broker(tiering).start()
+	production.tier("orders", 3)
+	production.StopCleanly()
+	before := k.keys("")
+
+	copied := production.clone().start()
+	copied.awaitMetric("kaas_backup_refused", 1)
+	copied.create("refused")
+	copied.StopCleanly()
+	if out := k.run("restore", k.url, "--override", "log.dirs="+t.TempDir()); !strings.Contains(out, "this is a copy") {
+		t.Errorf("a restore without a bucket in its configuration said %q", out)
+	}
+	if now := k.keys(""); !slices.Equal(now, before) {
+		t.Errorf("the bucket went from %q to %q", before, now)
+	}
+	production.start().write("orders", 1)
+	production.awaitCut()
+	k.wantOnly(4)
+	production.StopCleanly()
+
+	moved := production.clone()
+	k.run("backup", "--force", k.url, "--config", moved.ConfigFile())
+	moved.start().awaitCut()
+	moved.read("orders", 0, 4)
 }
 
 // TestMoveToAnotherBucket follows the guide, after the mistakes that it guards against.

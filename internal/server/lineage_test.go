@@ -28,10 +28,13 @@ func copyOfVolume(t *testing.T, dir string) (copied string) {
 	return copied
 }
 
-// brokerAt returns a broker with tiering on copies of the volume and the bucket.
+// brokerAt returns a broker with tiering on copies of the volume and the bucket. Only its history
+// tells that volume from the original.
 func (f *fakeCluster) brokerAt(t *testing.T, m moment) *Server {
+	dir := copyOfVolume(t, m.dir)
+	testutil.Must(t, os.RemoveAll(dir+"/kaas-bucket/origin"))
 	s := f.newBroker(append([]string{
-		"log.dirs=" + copyOfVolume(t, m.dir), "remote.log.storage.system.enable=true",
+		"log.dirs=" + dir, "remote.log.storage.system.enable=true",
 	}, withBucket...)...)
 	s.bucket = m.bucket.Clone()
 	s.mode.(*clusterMode).testExpected = m.leases
@@ -161,4 +164,18 @@ func TestSnapshotOfARunningBrokerDoesNotStart(t *testing.T) {
 		c = startArchiving(t, dir, store)
 		c.awaitBackup("Current")
 	}
+}
+
+func TestCopyOfAStoppedBrokerServesWithoutThePrefix(t *testing.T) {
+	t.Parallel()
+	dir, store := testutil.MemoryDir(t), &objstore.Memory{}
+	c := startArchiving(t, dir, store)
+	c.awaitBackup("Current")
+	c.end()
+	c = startArchiving(t, copyOfVolume(t, dir), store)
+	c.awaitBackup("Refused")
+	c.page(200, "/readyz")
+	pageHas(t, c.backupReport().Message, "is a copy", "kaas backup --force s3://memory")
+	c.end()
+	startArchiving(t, dir, store).awaitBackup("Current")
 }

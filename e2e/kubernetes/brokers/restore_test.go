@@ -23,7 +23,10 @@ import (
 const bucketURL = "s3://" + s3env.Bucket + "/cluster"
 
 func (c *fixture) restore(flags ...string) (string, error) {
-	arguments := []string{"restore", bucketURL, "--override", "log.dirs=" + filepath.Join(c.Brokers.Dir, "data")}
+	arguments := []string{
+		"restore", bucketURL, "--override", "log.dirs=" + filepath.Join(c.Brokers.Dir, "data"),
+		"--override", "object.storage.url=" + bucketURL,
+	}
 	out, err := exec.Command(os.Getenv("KAAS_BIN"), append(arguments, flags...)...).CombinedOutput()
 	return string(out), err
 }

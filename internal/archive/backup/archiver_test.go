@@ -248,7 +248,7 @@ func TestRoundsUploadOnlyNewBytes(t *testing.T) {
 	uploads(len(large) + len(batches(6, 7)) + len(batches(1, 2)))
 
 	a.stop()
-	f.data = copyOf(t, f.data) // with other inodes
+	f.data = blockClone(t, f.data, "{}") // with other inodes
 	a = archive(t, a.memory, f.data)
 	f.append("orders-0", 6, batches(7, 8))
 	uploads(len(batches(7, 8)))

@@ -109,7 +109,7 @@ func TestCleanersOffsetWaitsForItsSegments(t *testing.T) {
 	f.append("orders-0", 5, batches(5, 6))
 	f.append("orders-0", 6, nil)
 	a.settle()
-	f.data = a.snapshot() // with other inodes
+	f.data = blockClone(t, a.snapshot(), "{}") // with other inodes
 	f.checkpoint(layout.CleanedToName, 5)
 	a = archive(t, a.memory, f.data)
 	if n := a.recordBytes(a.settle); n != 0 {

@@ -11,6 +11,7 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/remotelog"
+	"kaas/internal/base/vfs"
 )
 
 // evictedSegment is a segment whose only copy is in the bucket.
@@ -54,8 +55,12 @@ func addEvicted(evicted map[bucket.ObjectID]evictedSegment, l *partitionLog) err
 	return nil
 }
 
-// reserveEvicted protects the records of a volume that has lost its prefix from the new writer.
+// reserveEvicted protects the records of a volume that has lost its prefix from the new writer. A
+// copy never had the prefix, and must not keep the original's segments from expiring.
 func reserveEvicted(ctx context.Context, store objstore.Store, s source) error {
+	if copied, err := bucket.PlaceAt(vfs.OS, s.home(), s.clusterID()).IsCopy(); copied || err != nil {
+		return err
+	}
 	evicted, err := evictedSegments(ctx, s)
 	return errors.Join(err, bucket.Reserve(ctx, store, slices.Collect(maps.Keys(evicted))))
 }

@@ -14,14 +14,19 @@ import (
 	"kaas/logstore/producer"
 )
 
-// checkBrokerURL refuses to leave records in a prefix in which the brokers will not look.
+// checkBrokerURL leaves a prefix alone to which the brokers will not write, unless it is forced. It
+// refuses to leave records in one in which they will not look.
 func (r *restorer) checkBrokerURL() error {
 	if !r.claims() || r.BrokerURL == "" || r.BrokerURL == r.Bucket.String() {
 		return nil
 	}
-	mismatch := fmt.Sprintf("the configuration has object.storage.url=%s, but the restored volume takes over %s", r.BrokerURL, r.Bucket)
+	mismatch := fmt.Sprintf("the configuration has object.storage.url=%s, but the backup is %s", r.BrokerURL, r.Bucket)
 	if slices.ContainsFunc(r.from.Partitions, mayStayInBucket) {
 		return fmt.Errorf("%s, where its tiered records stay. Correct the key, or add --copy to download them. Nothing was changed", mismatch)
+	}
+	r.Copy = !r.Force
+	if r.Copy {
+		mismatch += ", so this is a copy and leaves that prefix alone"
 	}
 	fmt.Fprintf(r.Progress, "warning: %s. Correct the key to continue that backup\n", mismatch)
 	return nil

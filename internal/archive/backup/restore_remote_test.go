@@ -149,7 +149,11 @@ func TestRestoreForABrokerWithAnotherURL(t *testing.T) {
 	b = newFilledBucket(t)
 	b.threeRounds()
 	o = b.options(RestoreOptions{BrokerURL: "s3://other"})
+	o.Bucket, log = logged(b.store)
 	if b.restores(o, b.want); !strings.Contains(o.Progress.(*lockedText).String(), "warning: the configuration has object.storage.url=s3://other") {
 		t.Errorf("without tiered records, the restore said %s", o.Progress)
+	}
+	if strings.Contains(log.String(), "claims/0") {
+		t.Errorf("a restore for another bucket made the requests\n%s", log)
 	}
 }

@@ -41,42 +41,116 @@ func stoppedProduction(t *testing.T) (*fixture, *archived) {
 	return f, a
 }
 
-// takeWithBlockClone takes the prefix with a copy whose directories look like the original's.
-func takeWithBlockClone(a *archived, installation string) *archived {
-	dir := a.snapshot()
-	origin := filepath.Join(dir, layout.BucketName, "origin")
-	testutil.Must(a.t, os.WriteFile(origin, []byte(`{"installation":"shop/kaas"}`), 0o644))
-	clone := archive(a.t, a.memory, dir)
-	clone.archiver.options.Installation = installation
-	clone.settle()
+// blockClone returns a copy of a volume that knows only this much of where it was.
+func blockClone(t *testing.T, dir, origin string) string {
+	clone := copyOf(t, dir)
+	testutil.Must(t, os.WriteFile(filepath.Join(clone, layout.BucketName, "origin"), []byte(origin), 0o644))
 	return clone
 }
 
+// cloned starts an archiver on a clone whose directories look like the original's.
+func (a *archived) cloned(installation string) *archived {
+	clone := archive(a.t, a.memory, blockClone(a.t, a.dirs[0], `{"installation":"shop/kaas"}`))
+	clone.archiver.options.Installation = installation
+	return clone
+}
+
+func (a *archived) forced() *archived {
+	a.t.Helper()
+	_, err := Take(a.t.Context(), Options{Bucket: a.memory, LogDirs: a.dirs, TakePrefix: true})
+	testutil.Must(a.t, err)
+	return a
+}
+
+var copies = map[string]func(production *archived) *archived{
+	"a copy of the files":          func(a *archived) *archived { return archive(a.t, a.memory, a.snapshot()) },
+	"a clone in another namespace": func(a *archived) *archived { return a.cloned("staging/kaas") },
+}
+
 var takers = map[string]func(production *archived) *archived{
-	"a drill without --copy": func(a *archived) *archived {
+	"a forced restore": func(a *archived) *archived {
 		o := Options{Bucket: a.memory, LogDirs: []string{testutil.MemoryDir(a.t)}}
 		o.Force = true
 		_, err := Restore(a.t.Context(), o)
 		testutil.Must(a.t, err)
 		return archive(a.t, a.memory, o.LogDirs...)
 	},
-	"a copy of the files": func(a *archived) *archived {
-		copied := time.Now()
-		testutil.Await(a.t, "the file system's next tick", func() bool {
-			return time.Since(copied) > 20*time.Millisecond
-		})
-		return archive(a.t, a.memory, a.snapshot())
-	},
-	"a clone in another namespace": func(a *archived) *archived {
-		return takeWithBlockClone(a, "staging/kaas")
-	},
+	"a forced copy":  func(a *archived) *archived { return copies["a copy of the files"](a).forced() },
+	"a forced clone": func(a *archived) *archived { return a.cloned("staging/kaas").forced() },
 	"a clone that only production notices": func(a *archived) *archived {
-		clone := takeWithBlockClone(a, "shop/kaas")
+		clone := a.cloned("shop/kaas")
+		clone.settle()
 		if err := a.try(); !errors.Is(err, bucket.ErrOtherCopy) {
 			a.t.Fatalf("production got %v", err)
 		}
 		return clone
 	},
+}
+
+func TestCopyLeavesThePrefixToProduction(t *testing.T) {
+	for name, copyOf := range copies {
+		t.Run(name, func(t *testing.T) {
+			f, a := stoppedProduction(t)
+			other, before := copyOf(a), a.objects("")
+			for range 2 {
+				err := other.try()
+				if !errors.Is(err, bucket.ErrCopy) || !strings.Contains(err.Error(), "kaas backup --force s3://memory") {
+					t.Fatalf("the copy got %v", err)
+				}
+			}
+			if !maps.Equal(a.objects(""), before) {
+				t.Errorf("the copy has changed the bucket to %v", a.objects(""))
+			}
+			f.append("orders-0", 5, batches(5, 7))
+			if a.settle(); a.cut().Partition("orders-0").End() != 7 {
+				t.Error("production has no backup")
+			}
+		})
+	}
+}
+
+func TestCopyNeitherBacksUpNorReserves(t *testing.T) {
+	_, a := stoppedProduction(t)
+	other := archive(t, a.memory, a.snapshot())
+	fails(t, "is a copy")(Take(t.Context(), Options{Bucket: a.memory, LogDirs: other.dirs, Full: true}))
+	a.settle()
+	if err := other.try(); !errors.Is(err, bucket.ErrOtherCopy) || len(a.objects("reservations/")) > 0 {
+		t.Errorf("the copy got %v, and the bucket has %v", err, a.objects(""))
+	}
+}
+
+func TestCopyOfARestoredVolumeIsACopy(t *testing.T) {
+	_, a := stoppedProduction(t)
+	restored := takers["a forced restore"](a)
+	if err := archive(t, a.memory, restored.snapshot()).try(); !errors.Is(err, bucket.ErrCopy) {
+		t.Errorf("the copy got %v", err)
+	}
+	restored.settle()
+}
+
+func TestPrefixOfItsOwnDoesNotMakeACopyProduction(t *testing.T) {
+	a := archive(t, nil, newFixture(t).data)
+	a.follows()
+	a.stop()
+	staging := archive(t, nil, a.snapshot())
+	for range 2 {
+		staging.follows()
+		staging.stop()
+	}
+	if err := archive(t, a.memory, staging.dirs...).try(); !errors.Is(err, bucket.ErrRefused) {
+		t.Errorf("with production's URL the copy got %v", err)
+	}
+	a.follows()
+}
+
+func TestRenamedVolumeKeepsItsPrefix(t *testing.T) {
+	f := newFixture(t)
+	a := archive(t, nil, f.data)
+	a.follows()
+	a.stop()
+	moved := filepath.Join(testutil.MemoryDir(t), "moved")
+	testutil.Must(t, os.Rename(f.data, moved))
+	archive(t, a.memory, moved).follows()
 }
 
 // dropOrders deletes the topic, and lets the bucket's clean-up run.
@@ -124,7 +198,7 @@ func TestProductionTakesItsPrefixBack(t *testing.T) {
 
 func TestReleaseLetsReservedSegmentsExpire(t *testing.T) {
 	f, a := stoppedProduction(t)
-	restored := takers["a drill without --copy"](a)
+	restored := takers["a forced restore"](a)
 	restored.dropOrders()
 	release := Options{Bucket: a.memory, LogDirs: f.LogDirs, Release: true}
 	fails(t, "another volume")(Take(t.Context(), release))

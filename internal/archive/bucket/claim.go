@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -30,7 +31,7 @@ type Options struct {
 	Broken func(error)
 	// Salvage lets Claim go on if the newest cut cannot be read.
 	Salvage bool
-	// Force lets Claim take the prefix from another copy of the volume. The term then begins with an
+	// Force lets a copy of the volume claim. If another copy has the prefix, the term begins with an
 	// empty cut. As in a salvage, its first commit may name any object.
 	Force bool
 	// Required is a cut that the bucket must have, or the zero value.
@@ -154,6 +155,9 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer
 		if v, err = takeSurvey(ctx, s); err == nil {
 			err = v.admit(ctx, p, o.Required)
 		}
+		if (err == nil || errors.Is(err, errBroken)) && !o.Force {
+			err = cmp.Or(v.refuseCopy(p, o.Installation), err)
+		}
 		if err != nil || len(v.manifests) == 0 && m == nil || m != nil && m.name == v.newest().manifestName {
 			return v, err
 		}
@@ -207,7 +211,7 @@ func Claim(ctx context.Context, s objstore.Store, p Place, o Options) (_ *Writer
 		err = reserve()
 	}
 	if err == nil {
-		err = p.updateOrigin(o.Installation, reserve)
+		err = v.updateOrigin(p, o, reserve)
 	}
 	if err != nil {
 		return nil, err

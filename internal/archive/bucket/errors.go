@@ -20,6 +20,8 @@ var (
 	ErrOtherCopy = fmt.Errorf("%w: another copy of the volume", ErrRefused)
 	// ErrOlderVolume is an ErrOtherCopy in which this volume is certainly not the original.
 	ErrOlderVolume = fmt.Errorf("%w, which is newer", ErrOtherCopy)
+	// ErrCopy is an ErrRefused because the volume is a copy of the one that has the prefix.
+	ErrCopy = fmt.Errorf("%w: a copy", ErrRefused)
 	// ErrDeposed says that the writer's claim is no longer the highest. The writer is of no further use.
 	ErrDeposed = errors.New("deposed")
 	// ErrDropped says that a cut names an object that may have been deleted.

@@ -14,7 +14,7 @@ import (
 )
 
 // When a prefix passes to another copy of a volume, the first may still exist and be the one that
-// matters, as after a drill without --copy. Its evicted segments are only in the bucket, and the new
+// matters, as after a drill with its configuration. Its evicted segments are only in the bucket, and the new
 // writer's retention would delete them. A reservation names such objects, and no writer deletes them
 // until somebody releases it.
 

@@ -77,6 +77,8 @@ func TestReleasedTieredVolumeOpensWhole(t *testing.T) {
 			t.Run(commit+"/"+archive, func(t *testing.T) {
 				dir := unpack(t, commit, archive)
 				loadBucket(t, server, dir)
+				// The unpacked files stand for the original volume, and must not count as a copy.
+				testutil.Must(t, os.RemoveAll(filepath.Join(dir, "data/kaas-bucket/origin")))
 				b := startBroker(t, binary, dir, bucketFlags...)
 				b.checkWhole(commit, storedContents(t, commit, archive))
 				b.checkTiered()
@@ -242,7 +244,8 @@ func loadBucket(t *testing.T, server *s3env.Server, dir string) {
 func restoreBucket(t *testing.T, flags ...string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	arguments := slices.Concat([]string{"restore", bucketURL}, harness.Overrides("log.dirs=data"), flags)
+	overrides := harness.Overrides("log.dirs=data", "object.storage.url="+bucketURL)
+	arguments := slices.Concat([]string{"restore", bucketURL}, overrides, flags)
 	run(t, dir, program(t, "KAAS_BIN"), arguments...)
 	return dir
 }
