@@ -21,8 +21,7 @@ import (
 // of it, from a time on, and after compaction.
 func TestGoClientsReadBack(t *testing.T) {
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "goclients")
-	run(t, nil, "go", "-C", fromRoot(t, "tools/goclients"), "build", "-o", program, ".")
+	program := buildGoClients(t)
 	b := startBrokerWithoutDisk(t, "log.cleaner.backoff.ms=50")
 	for _, client := range []string{"sarama", "kafka-go"} {
 		for id, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
@@ -68,6 +67,13 @@ func TestGoClientsReadBack(t *testing.T) {
 			})
 		}
 	}
+}
+
+// buildGoClients returns the program of tools/goclients.
+func buildGoClients(t *testing.T) string {
+	program := filepath.Join(t.TempDir(), "goclients")
+	run(t, nil, "go", "-C", fromRoot(t, "tools/goclients"), "build", "-o", program, ".")
+	return program
 }
 
 // firstRecords reads partition 0 with franz-go, up to the offset last.

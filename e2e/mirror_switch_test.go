@@ -40,9 +40,7 @@ func TestAddressSwitch(t *testing.T) {
 // TestAddressSwitchOfEveryClient checks the whole table of the guide, with Kafka as the source.
 func TestAddressSwitchOfEveryClient(t *testing.T) {
 	testutil.Nightly(t, "runs Kafka and 18 clients")
-	program := filepath.Join(t.TempDir(), "goclients")
-	run(t, nil, "go", "-C", fromRoot(t, "tools/goclients"), "build", "-o", program, ".")
-	switchAddress(t, startReference, program, "Java", "librdkafka", "franz-go", "sarama", "kafka-go", "kafkajs")
+	switchAddress(t, startReference, buildGoClients(t), "Java", "librdkafka", "franz-go", "sarama", "kafka-go", "kafkajs")
 }
 
 // clientsOfGuide returns a client for each cell in the rows of these libraries, with the cell.

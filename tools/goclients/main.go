@@ -5,9 +5,12 @@
 //	goclients -client NAME -broker ADDRESS -topic NAME -codec NAME write   < "timestampMs key value" lines
 //	goclients -client NAME -broker ADDRESS -topic NAME -since MS -last OFFSET read
 //	goclients -client NAME -broker ADDRESS -topic NAME run ROLE GROUP
+//	goclients -client sarama -broker ADDRESS -topic NAME -records COUNT work
 //
 // read prints "offset timestampMs key value" lines, from the first record at or after -since to -last.
 // run does what e2e/conformance/RunningClient.java does, in the role produce or classic.
+// work handles all partitions side by side, and prints the seconds since its first record and the
+// seconds in all handlers.
 package main
 
 import (
@@ -51,6 +54,7 @@ func run() error {
 	codec := flag.String("codec", "none", "none, gzip, snappy, lz4 or zstd")
 	sinceMs := flag.Int64("since", 0, "the time to read from, in milliseconds")
 	last := flag.Int64("last", 0, "the offset to read up to")
+	records := flag.Int("records", 0, "how many records to work on")
 	flag.Parse()
 	c := map[string]client{"sarama": saramaClient{*broker, *topic}, "kafka-go": kafkaGoClient{*broker, *topic}}[*name]
 	if c == nil || *broker == "" {
@@ -66,10 +70,12 @@ func run() error {
 			return c.keepProducing()
 		}
 		return c.keepConsuming(flag.Arg(2))
+	case "work":
+		return saramaClient{*broker, *topic}.work(ctx, *records)
 	case "read":
 		return read(ctx, c, time.UnixMilli(*sinceMs), *last)
 	}
-	return fmt.Errorf("the command is write, read or run, not %q", flag.Arg(0))
+	return fmt.Errorf("the command is write, read, run or work, not %q", flag.Arg(0))
 }
 
 func write(ctx context.Context, c client, codec string) error {
