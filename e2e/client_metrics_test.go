@@ -127,6 +127,7 @@ func TestFeaturesAndTelemetryAsKafka(t *testing.T) {
 	}
 	mustContain(t, described[0], "share.version", "streams.version")
 	mustAgree(t, "kafka-features describe", described)
+	advertiseTelemetry(t, brokers[0])
 	featureAnswers(t, p)
 	telemetryAnswers(t, p, brokers)
 }

@@ -18,6 +18,7 @@ func TestConformance(t *testing.T) {
 	t.Log(run(t, nil, "java", append(java, "SelfTest")...))
 
 	b := startBroker(t, "group.streams.initial.rebalance.delay.ms=0", "group.streams.assignment.interval.ms=0", "group.share.assignment.interval.ms=0")
+	advertiseTelemetry(t, b)
 	host, port, err := net.SplitHostPort(b.Address)
 	must(t, err)
 	arguments := append(java, "Conformance", host, port)

@@ -40,6 +40,7 @@ func TestEnforcementMatrix(t *testing.T) {
 		prepareGuarded(t, b)
 		conns[side] = loginWithoutRights(t, logins[side])
 	}
+	advertiseTelemetry(t, brokers[0])
 	common, cells := servedByBoth(t, p), 0
 	advertised := exchange(t, p.conns[0], kmsg.NewPtrApiVersionsRequest()).(*kmsg.ApiVersionsResponse).ApiKeys
 	for _, api := range advertised {

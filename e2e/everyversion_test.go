@@ -17,6 +17,7 @@ func TestEveryVersionByKmsg(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
 	b.CreateTopic(t, "t", 1, nil)
+	advertiseTelemetry(t, b)
 	conn, err := net.Dial("tcp", b.Address)
 	must(t, err)
 	defer conn.Close()

@@ -71,6 +71,12 @@ func startLoadedBroker(t *testing.T) *loadedBroker {
 	if err := os.WriteFile(filepath.Join(resources, "alice.yaml"), []byte(user), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// With a subscription the telemetry requests are advertised.
+	subscription := "apiVersion: kaas.io/v1alpha1\nkind: KafkaClientMetrics\nmetadata: {name: nobody}\n" +
+		"spec: {config: {match: client_id=nobody}}\n"
+	if err := os.WriteFile(filepath.Join(resources, "nobody.yaml"), []byte(subscription), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	b.start()
 	createTopic(t, b.conn, "bystander", 1)
 	b.refresh()
