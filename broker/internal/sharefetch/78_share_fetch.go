@@ -6,11 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/broker/internal/fetchreply"
 	"kaas/broker/internal/purgatory"
 	"kaas/broker/internal/served"
 	"kaas/codec"
 	"kaas/internal/base/clientname"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharesession"
@@ -123,7 +123,7 @@ func (o *operation) readLimits(m *kmsg.ShareFetchRequest, copyBytes int) {
 	quotaBytes := o.conn.Quota().FetchBytesIn(quotaFetchMs)
 	o.maxBytes = min(int(min(m.MaxBytes, o.server.Config.FetchMaxBytes, quotaBytes)), copyBytes)
 	if o.server.Logs.OnNetwork() {
-		o.maxBytes = min(o.maxBytes, limits.NetworkFetchBytes)
+		o.maxBytes = min(o.maxBytes, fetchreply.CopyLimitBytes(o.request))
 	}
 	o.minBytes = min(int(m.MinBytes), o.maxBytes)
 	o.maxWait = millis.Duration(m.MaxWaitMillis)
