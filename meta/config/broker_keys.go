@@ -51,7 +51,7 @@ var generalKeys = []Key{
 	{Name: ioThreadsKey, Type: Int, Default: "8", check: words(1), Dynamic: true,
 		Doc: "Added to num.network.threads, or to Kafka's 3 if that is not set. The default is added only if num.network.threads is set together with process.roles or zookeeper.connect. A change through the admin API is accepted, but has no effect."},
 	{Name: "socket.send.buffer.bytes", Type: Int, Default: "655360", KafkaDefault: "102400", check: words(-1),
-		Doc: "SO_SNDBUF of a connection, in bytes; -1 is the system default. The kernel caps it at net.core.wmem_max and doubles it, so the default holds a 1 MiB response plus overhead. If the key is not set, a client whose round trip is 0.25 ms or more gets the largest buffer that the system allows, and larger fetch responses. A proxy hides the round trip of the clients behind it; if they are distant, set -1."},
+		Doc: "SO_SNDBUF of a connection, in bytes; -1 is the system default. The kernel caps it at net.core.wmem_max and doubles it, so the default holds a 1 MiB response plus overhead. If the key is not set, a client whose round trip is 0.25 ms or more gets the largest buffer that the system allows. A proxy hides the round trip of the clients behind it; if they are distant, set -1."},
 	{Name: "socket.receive.buffer.bytes", Type: Int, Default: "-1", KafkaDefault: "102400", check: words(-1),
 		Doc: "SO_RCVBUF of a connection, in bytes. The kernel caps it at net.core.rmem_max. With -1 the kernel sizes it automatically within net.ipv4.tcp_rmem, and the broker keeps the sum within its memory for sockets."},
 	{Name: "socket.request.max.bytes", Type: Int, Default: "104857600", check: words(1),
@@ -118,7 +118,7 @@ var generalKeys = []Key{
 
 	// Fetch.
 	{Name: "fetch.max.bytes", Type: Int, Default: "57671680", check: words(1024),
-		Doc: "Largest fetch response, in bytes. The first batch is returned whole even if it is larger. A response is also capped at the largest of 1 MiB, 8 KiB per fetched partition (up to 8 MiB; not for a user with a quota) and 1.6 times socket.send.buffer.bytes, unless a single partition asks for more. That cap does not apply if socket.send.buffer.bytes is -1 or min_bytes is larger. If that key is not set, the cap grows with the network path of a distant client. Partitions with more data take turns."},
+		Doc: "Largest fetch response, in bytes. The first batch is returned whole even if it is larger. A network volume or a consumer quota can make a response smaller, and its partitions then get equal parts."},
 	{Name: "max.incremental.fetch.session.cache.slots", Type: Int, Default: "1000", check: words(0),
 		Doc: "Maximum number of incremental fetch sessions."},
 	{Name: "max.request.partition.size.limit", Type: Int, Default: "2000", check: words(1),
