@@ -61,8 +61,16 @@ type Schema interface {
 // Positioned is a Schema whose records name their type by its position in the schema.
 type Positioned interface {
 	// AsSenderCounts returns a text in which a reader finds each type at the position that the
-	// sender of the schema writes. normalizes is the parameter "normalize" of the request.
-	AsSenderCounts(normalizes bool) string
+	// sender of the schema writes.
+	AsSenderCounts(Sender) string
+}
+
+// Sender is what a request tells about its client.
+type Sender struct {
+	// Normalizes is the parameter "normalize", whatever the subject's configuration has.
+	Normalizes bool
+	// IsJavaScript is true for Confluent's JavaScript client.
+	IsJavaScript bool
 }
 
 // CheckOptions are the settings and the history of a subject that change a verdict.

@@ -64,15 +64,20 @@ message Parcel {
 `
 )
 
+func parcelDescriptor(t *testing.T) string {
+	t.Helper()
+	other := newRegistry(t)
+	other.run(`POST /subjects/s/versions {` + protobufMembers(parcel) + `} => {"id":1}`)
+	var serialized struct{ Schema string }
+	testutil.Must(t, json.Unmarshal(other.send("GET", "/schemas/ids/1?format=serialized", "").Body.Bytes(), &serialized))
+	return serialized.Schema
+}
+
 // parcelScript runs lines in which TEXT, ENTRY and DESCRIPTOR are the members of those forms.
 func (r registry) parcelScript(script string) {
 	r.t.Helper()
-	other := newRegistry(r.t)
-	other.run(`POST /subjects/s/versions {` + protobufMembers(parcel) + `} => {"id":1}`)
-	var serialized struct{ Schema string }
-	testutil.Must(r.t, json.Unmarshal(other.send("GET", "/schemas/ids/1?format=serialized", "").Body.Bytes(), &serialized))
 	r.run(strings.NewReplacer("TEXT", protobufMembers(parcel), "ENTRY", protobufMembers(parcelWithEntry),
-		"DESCRIPTOR", protobufMembers(serialized.Schema)).Replace(script))
+		"DESCRIPTOR", protobufMembers(parcelDescriptor(r.t))).Replace(script))
 }
 
 func TestAnIDHasThePositionsThatItsSenderWrites(t *testing.T) {
@@ -95,6 +100,16 @@ func TestAnIDHasThePositionsThatItsSenderWrites(t *testing.T) {
 		POST /subjects/third/versions {ENTRY} => {"id":1}
 		PUT /mode/imported {"mode":"IMPORT"} => {}
 		POST /subjects/imported/versions {"id":9,"version":1,TEXT} => {"id":9,TEXT}`)
+}
+
+func TestJavaScriptCountsNoEntryTypes(t *testing.T) {
+	t.Parallel()
+	r := newRegistry(t)
+	r.send("POST", "/subjects/s/versions", "{"+protobufMembers(parcelDescriptor(t))+"}",
+		"Confluent-Client-Version", "javascript/1.10.1")
+	r.parcelScript(`
+		GET /schemas/ids/1 => {TEXT}
+		POST /subjects/s/versions {DESCRIPTOR} => {"id":2,ENTRY}`)
 }
 
 func TestStoredTextKeepsItsPositions(t *testing.T) {

@@ -245,6 +245,10 @@ func (c *call) schemaRequest() (r service.Request, err error) {
 		Subject: c.subject(), Content: state.Content{Type: body.Type, Text: body.Schema},
 		Version: int32(body.Version), ID: (*int32)(body.ID), Normalize: c.flag("normalize"),
 	}
+	r.Sender = format.Sender{
+		Normalizes:   r.Normalize,
+		IsJavaScript: strings.HasPrefix(c.r.Header.Get("Confluent-Client-Version"), "javascript/"),
+	}
 	if r.Content.References, err = decodeReferences(body.References); err != nil {
 		return r, err
 	}

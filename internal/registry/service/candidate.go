@@ -28,6 +28,7 @@ type Request struct {
 	ID *int32
 	// Normalize false leaves the choice to the subject's configuration.
 	Normalize bool
+	Sender    format.Sender
 }
 
 // ErrMissingReference is wrapped by the error for a reference that is not registered yet.
@@ -43,8 +44,6 @@ type candidate struct {
 	Request
 	caller Caller
 	config state.Config
-	// senderNormalizes is Request.Normalize as it was sent.
-	senderNormalizes bool
 	// closure has the references of Content, whose versions are numbers now.
 	closure []state.Resolved
 
@@ -62,7 +61,6 @@ func (w *worker) newCandidate(caller Caller, op auth.Operation, r Request) (*can
 		return nil, err
 	}
 	c := &candidate{worker: w, Request: r, caller: caller, config: w.image.Config(r.Subject)}
-	c.senderNormalizes = r.Normalize
 	c.Normalize = c.Normalize || isTrue(c.config.Normalize)
 	c.Content.Type = cmp.Or(c.Content.Type, format.Avro)
 	if c.ID != nil && (*c.ID < 0 || *c.ID == 0 && !c.isImport()) {
@@ -139,7 +137,7 @@ func (c *candidate) parseText(mayBeNew bool) error {
 	}
 	// An import has records already, and their positions are those of its text.
 	if positioned, ok := parsed.(format.Positioned); ok && !c.isImport() {
-		if text := positioned.AsSenderCounts(c.senderNormalizes); text != parsed.Text() {
+		if text := positioned.AsSenderCounts(c.Sender); text != parsed.Text() {
 			parsed, err = c.parse(c.Content.Type, text, c.closure, false)
 		}
 	}

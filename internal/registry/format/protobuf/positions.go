@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 
+	"kaas/internal/registry/format"
 	"kaas/internal/registry/format/protobuf/protofile"
 )
 
@@ -15,8 +16,8 @@ import (
 // "message" declarations of the served text. So where a map or a group precedes a message, the text
 // of a new schema declares a message for it.
 //
-// The exception is Java's serializer with normalize.schemas=true. It sends text, and counts no entry
-// types.
+// Two serializers count no entry types: Java's with normalize.schemas=true, which sends text, and
+// JavaScript's, which sends a descriptor.
 
 // entrySet tells whether the entry type of a map has a position. The printer spells those out that
 // precede a message.
@@ -53,9 +54,9 @@ func (p *positionForms) sizeBytes() int {
 }
 
 // AsSenderCounts implements format.Positioned.
-func (s *schema) AsSenderCounts(normalizes bool) string {
+func (s *schema) AsSenderCounts(sender format.Sender) string {
 	text := s.countingAll
-	if normalizes && !s.wasDescriptor {
+	if sender.Normalizes && !s.wasDescriptor || sender.IsJavaScript && s.wasDescriptor {
 		text = s.countingNoEntry
 	}
 	if text == "" {
