@@ -99,7 +99,7 @@ func (a *handshakes) begin(socket *net.TCPConn, listener string) *handshake {
 		return nil
 	}
 	h.element = a.pending.PushBack(h)
-	a.memory.Take(handshakeBytes)
+	a.memory.TakeWork(handshakeBytes)
 	return h
 }
 
@@ -161,7 +161,7 @@ func (a *handshakes) abort(h *handshake, reason error) {
 func (a *handshakes) finish(h *handshake) error {
 	h.releaseCPU()
 	a.sharedBytes.Add(-sharedPart(h.receivedBytes))
-	a.memory.Release(handshakeBytes + sharedPart(h.receivedBytes))
+	a.memory.ReleaseWork(handshakeBytes + sharedPart(h.receivedBytes))
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if h.element != nil {
@@ -193,7 +193,7 @@ func (h *handshake) read(p []byte) (int, error) {
 	}
 	more := sharedPart(h.receivedBytes+n) - sharedPart(h.receivedBytes)
 	h.receivedBytes += n
-	h.all.memory.Take(more)
+	h.all.memory.TakeWork(more)
 	sharedLimit := min(netHandshakeSharedBytes, h.all.memory.PlannedBytes()/8)
 	if more > 0 && (h.all.sharedBytes.Add(more) > sharedLimit || h.receivedBytes > netHandshakeBytes) {
 		return 0, errHandshakeTooLarge

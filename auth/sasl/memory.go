@@ -22,8 +22,8 @@ func (s *Session) hold(messageBytes int) bool {
 	}
 	share, bytes := s.mechanisms.Memory, int64(loginBytes+copies*messageBytes)
 	if messageBytes <= usualBytes {
-		share.Take(bytes)
-	} else if !share.TryTake(bytes) {
+		share.TakeWork(bytes)
+	} else if !share.TryTakeWork(bytes) {
 		share.CountRefusal()
 		return false
 	}
@@ -34,6 +34,6 @@ func (s *Session) hold(messageBytes int) bool {
 // release may be called by any goroutine, and more than once.
 func (s *Session) release(m *Mechanisms) {
 	if bytes := s.heldBytes.Swap(0); bytes > 0 {
-		m.Memory.Release(bytes)
+		m.Memory.ReleaseWork(bytes)
 	}
 }

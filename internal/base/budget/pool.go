@@ -19,7 +19,8 @@ import (
 //   - State is never dropped. All of it stays within stateBytes, so the rest of the pool is always
 //     there for requests. The unused minimums of other state are not lent.
 //   - A cache borrows what state leaves of stateBytes. State ignores that loan, so the cache's
-//     limit falls as state grows, and Budget.Reclaim makes it shrink.
+//     limit falls as state grows, and Budget.Reclaim makes it shrink. What it cannot drop
+//     for now counts as state (Share.Keep).
 //   - Work ends by itself. It borrows all that is unused, including the minimums of state.
 //
 // State also ignores work, because a burst of requests must not cause an error that clients do not
@@ -38,6 +39,7 @@ type pool struct {
 	assuredRequestBytes int64
 	// loopBytes is what event loops keep outside of the shares. It is never lent.
 	loopBytes atomic.Int64
+	brokers   atomic.Int64
 }
 
 type class uint8
@@ -75,7 +77,7 @@ func (p *pool) limitOf(s *Share) int64 {
 		case other.class == work && s.class == work:
 			heldBytes += max(other.MinimumBytes()-other.UsedBytes(), 0)
 		case other.class == cache && s.class == state:
-			claimedBytes += other.MinimumBytes()
+			claimedBytes += other.guaranteedBytes()
 		case other.class == cache || other.class == state:
 			claimedBytes += other.claimedBytes()
 		}
@@ -94,9 +96,37 @@ func (p *pool) limitOf(s *Share) int64 {
 	return min(max(roomBytes, s.guaranteedBytes()), s.capBytes.Load())
 }
 
-// guaranteedBytes is the minimum, or the reserve of KeepReserve while the share still needs it.
+// guaranteedBytes is the minimum, or the reserve of KeepReserve while the share still needs it, or
+// what a cache keeps and a third more to work in.
 func (s *Share) guaranteedBytes() int64 {
-	return max(s.MinimumBytes(), min(s.reservedBytes.Load(), s.UsedBytes()/3*4))
+	reservedBytes := min(s.reservedBytes.Load(), s.UsedBytes()/3*4)
+	return max(s.MinimumBytes(), reservedBytes, s.keptBytes.Load()/3*4)
+}
+
+// Keep says that a cache cannot drop so many more, or fewer, of the bytes that it has taken. Other
+// state cannot have them, and Budget.Reclaim keeps calling the owner until there are none.
+func (s *Share) Keep(bytes int64) {
+	if s != nil {
+		s.keptBytes.Add(bytes)
+	}
+}
+
+// KeepableBytes is the limit for what a cache cannot drop. In a cluster it has only its part of the
+// loan, because a failover can leave one broker with what all have kept.
+func (s *Share) KeepableBytes() int64 {
+	limitBytes, plannedBytes := s.LimitBytes(), s.PlannedBytes()
+	if s == nil || s.pool == nil || limitBytes <= plannedBytes {
+		return limitBytes
+	}
+	return plannedBytes + (limitBytes-plannedBytes)/max(s.pool.brokers.Load(), 1)
+}
+
+// CeilingBytes is the most that a cache can keep without endangering the broker, whatever its limit.
+func (s *Share) CeilingBytes() int64 {
+	if s == nil || s.pool == nil {
+		return s.LimitBytes()
+	}
+	return s.pool.totalBytes / 2
 }
 
 // KeepReserve guarantees the share up to totalBytes, so that state which it has admitted can still
@@ -110,7 +140,7 @@ func (s *Share) KeepReserve(totalBytes int64) {
 
 // claimedBytes is what the share keeps from other state.
 func (s *Share) claimedBytes() int64 {
-	bytes := max(s.UsedBytes(), s.guaranteedBytes())
+	bytes := max(s.lastingBytes(), s.guaranteedBytes())
 	return bytes + max(bytes-s.PlannedBytes(), 0)*(s.weightPercent.Load()-100)/100
 }
 
@@ -151,7 +181,7 @@ func (s *Share) LargestLoanBytes(keptBytes int64) int64 {
 		}
 		heldBytes += other.UsedBytes()
 		if other.class == state || other.class == cache {
-			lastingBytes += other.UsedBytes()
+			lastingBytes += other.lastingBytes()
 		}
 	}
 	kernelBytes := p.kernelLoanBytes()
@@ -169,7 +199,7 @@ func (s *Share) OnLimitChange(changed func()) {
 }
 
 // Reclaim calls the owners of the shares whose limits have changed, and of caches that are above
-// theirs. One goroutine calls it regularly.
+// theirs or keep something. One goroutine calls it regularly.
 func (b *Budget) Reclaim() {
 	const stepsPerShare = 64 // smaller changes are not worth a call
 	for _, s := range b.all {
@@ -179,7 +209,7 @@ func (b *Budget) Reclaim() {
 		}
 		limit := s.LimitBytes()
 		moved := max(limit-s.reportedBytes, s.reportedBytes-limit) > s.PlannedBytes()/stepsPerShare
-		if moved || s.class == cache && s.UsedBytes() > limit {
+		if moved || s.class == cache && s.UsedBytes() > limit || s.keptBytes.Load() > 0 {
 			s.reportedBytes = limit
 			(*changed)()
 		}
@@ -189,6 +219,9 @@ func (b *Budget) Reclaim() {
 // SetBrokers makes each loan for state that is spread over a cluster count once per broker. A
 // failover can leave one broker with the state of all, and it cannot refuse to load it.
 func (b *Budget) SetBrokers(count int) {
+	if b.pool != nil {
+		b.pool.brokers.Store(int64(count))
+	}
 	for _, s := range []*Share{b.Groups, b.Transactions, b.Segments} {
 		if s != nil {
 			s.weightPercent.Store(100 * int64(max(count, 1)))

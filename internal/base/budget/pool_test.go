@@ -124,3 +124,35 @@ func TestEventLoopsLowerTheLoansOfWork(t *testing.T) {
 		t.Errorf("with 64 loops, the limits go from %d and %d to %d and %d", requests, groups, requests64, groups64)
 	}
 }
+
+func TestWorkInAShareOfStateDisplacesNothing(t *testing.T) {
+	t.Parallel()
+	b := New(256 << 20)
+	b.AddSchemas()
+	producers, groups := b.Producers.LimitBytes(), b.Groups.LimitBytes()
+	b.Schemas.TakeWork(40 << 20)
+	if !b.Connections.TryTakeWork(30<<20) || b.Connections.TryTakeWork(30<<20) {
+		t.Error("work is not bounded by the limit of its share")
+	}
+	if b.Producers.LimitBytes() != producers || b.Groups.LimitBytes() != groups {
+		t.Errorf("work leaves producers %d of %d bytes", b.Producers.LimitBytes(), producers)
+	}
+	b.Schemas.ReleaseWork(40 << 20)
+	b.Schemas.Take(40 << 20)
+	if b.Producers.LimitBytes() >= producers {
+		t.Error("stored schemas do not count as state")
+	}
+}
+
+func TestWhatACacheKeepsCountsAsState(t *testing.T) {
+	t.Parallel()
+	b := New(1 << 30)
+	groups := b.Groups.LimitBytes()
+	const keptBytes = 150 << 20
+	b.Producers.Take(keptBytes)
+	b.Producers.Keep(keptBytes)
+	fill(b.Groups)
+	if b.Groups.UsedBytes() > groups-keptBytes || b.Producers.FreeBytes() < keptBytes/4 {
+		t.Errorf("groups got %d of %d bytes, and producers have %+v", b.Groups.UsedBytes(), groups, b.Producers.Usage())
+	}
+}

@@ -14,6 +14,8 @@ type Share struct {
 	minimumBytes atomic.Int64
 	plannedBytes atomic.Int64
 	usedBytes    atomic.Int64
+	workBytes    atomic.Int64 // the part of usedBytes that TakeWork has taken
+	keptBytes    atomic.Int64 // the part of usedBytes that a cache cannot drop
 	// waiting is the length of the queue. It changes under mu.
 	waiting atomic.Int64
 
@@ -32,6 +34,7 @@ type Share struct {
 	waits            atomic.Int64
 	refusals         atomic.Int64
 	evictions        atomic.Int64
+	shortages        atomic.Int64
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -134,6 +137,55 @@ func (s *Share) Release(bytes int64) {
 		defer s.mu.Unlock()
 		s.grant()
 	}
+}
+
+// TakeWork is Take for work in progress in a share of state. The bytes count against the share's own
+// limit, but other state and caches ignore them, as they do all work.
+func (s *Share) TakeWork(bytes int64) {
+	if s != nil {
+		s.workBytes.Add(bytes)
+		s.Take(bytes)
+	}
+}
+
+// TryTakeWork is TryTake for work in progress.
+func (s *Share) TryTakeWork(bytes int64) bool {
+	if s == nil {
+		return true
+	}
+	s.workBytes.Add(bytes)
+	taken := s.TryTake(bytes)
+	if !taken {
+		s.workBytes.Add(-bytes)
+	}
+	return taken
+}
+
+// ReleaseWork gives back what TakeWork or TryTakeWork has taken.
+func (s *Share) ReleaseWork(bytes int64) {
+	if s != nil {
+		s.Release(bytes)
+		s.workBytes.Add(-bytes)
+	}
+}
+
+// lastingBytes is what the share uses without its work in progress.
+func (s *Share) lastingBytes() int64 { return max(s.usedBytes.Load()-s.workBytes.Load(), 0) }
+
+// CountShortage records that the share was asked for more while it is nearly full.
+func (s *Share) CountShortage() {
+	if s != nil {
+		s.shortages.Add(1)
+	}
+}
+
+// Shortages counts the calls of CountShortage. While it rises, those who cause new state should
+// slow down.
+func (s *Share) Shortages() int64 {
+	if s == nil {
+		return 0
+	}
+	return s.shortages.Load()
 }
 
 // CountWaiting records that delta more, or fewer, wait in a queue of the share's owner.

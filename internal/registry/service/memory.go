@@ -107,9 +107,9 @@ func (s *Service) AdmitRequest(ctx context.Context, bodyBytes int64) (release fu
 			return nil, unavailable(err)
 		}
 	}
-	m.share.Take(requestCopies * bodyBytes)
+	m.share.TakeWork(requestCopies * bodyBytes)
 	return func() {
-		m.share.Release(requestCopies * bodyBytes)
+		m.share.ReleaseWork(requestCopies * bodyBytes)
 		m.bodies.Release(weight)
 	}, nil
 }

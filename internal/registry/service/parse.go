@@ -66,8 +66,8 @@ func (w *worker) parse(t format.Type, text string, closure []state.Resolved, isN
 		bytes += int64(len(reference.Text))
 	}
 	bytes = parsingBytes(t, bytes)
-	w.memory.share.Take(bytes)
-	defer w.memory.share.Release(bytes)
+	w.memory.share.TakeWork(bytes)
+	defer w.memory.share.ReleaseWork(bytes)
 	parsed, err := check.Parse(t, in)
 	if err != nil {
 		return nil, invalid(err)
