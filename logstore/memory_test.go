@@ -17,7 +17,7 @@ import (
 	"kaas/logstore/layout"
 )
 
-// seventyProducers is a budget for 70 producers, of which 60 may have an open transaction.
+// seventyProducers is a budget for 70 producers that are not packed, of which 60 may have an open transaction.
 func seventyProducers(o *Options) {
 	o.Memory = &budget.Budget{Producers: budget.NewShare("", 80*384)}
 }
@@ -27,7 +27,45 @@ func isDuplicate(t *testing.T, p *Partition, id int64, sequence int32) bool {
 	return put(t, p, produced(id, 0, sequence, false, "v")).Duplicate
 }
 
-func TestLongestIdleProducersAreForgotten(t *testing.T) {
+// floodUntilRefused appends for new producers from an id on, and returns the first that is refused.
+func floodUntilRefused(t *testing.T, h *harness, p *Partition, id int64) int64 {
+	t.Helper()
+	for last := id + 10_000; id < last; id++ {
+		_, err := p.Append(produced(id, 0, 0, false, "job"), AppendOptions{})
+		if errors.Is(err, ErrNoProducerMemory) {
+			return id
+		}
+		testutil.Must(t, err)
+		p.log.Env.Memory.TrimProducers()
+	}
+	t.Fatalf("no producer was refused: %+v", h.o.Memory.Producers.Usage())
+	return 0
+}
+
+func TestProducerThatMayRetrySurvivesAFloodAndARestart(t *testing.T) {
+	t.Parallel()
+	for _, stop := range []func(*harness){(*harness).stop, (*harness).kill} {
+		var j jumping
+		j.clockMs.Store(time.Now().UnixMilli())
+		h := start(t, seventyProducers, j.options)
+		p := h.partition("t")
+		put(t, p, produced(1, 0, 0, false, "pay"))
+		refused := floodUntilRefused(t, h, p, 100)
+		await(t, p, p.LogEndOffset())
+		stop(h)
+		j.clockMs.Add((48 * time.Hour).Milliseconds())
+		h.open()
+		p = h.partition("t")
+		j.upMs.Add((14 * time.Minute).Milliseconds())
+		h.s.ExpireProducers()
+		floodUntilRefused(t, h, p, refused)
+		if !isDuplicate(t, p, 1, 0) || !isDuplicate(t, p, 100, 0) || isDuplicate(t, p, 1, 1) {
+			t.Error("a retry was stored again")
+		}
+	}
+}
+
+func TestProducersThatCannotRetryAreForgotten(t *testing.T) {
 	t.Parallel()
 	var j jumping
 	h := start(t, inMemory(t), seventyProducers, j.options)
@@ -35,18 +73,22 @@ func TestLongestIdleProducersAreForgotten(t *testing.T) {
 	put(t, quiet, produced(1, 0, 0, true, "open"))
 	put(t, quiet, produced(2, 0, 0, false, "idle"))
 	put(t, quiet, produced(3, 5, 0, false, "a later epoch"))
+	next := int64(100)
 	for n := range int32(10) {
 		put(t, quiet, produced(4, 0, n, false, "steady"))
-		for id := range int64(50) {
-			j.upMs.Add(1)
-			put(t, busy, produced(100+50*int64(n)+id, 0, 0, false, "job"))
-		}
-		if !isDuplicate(t, quiet, 4, n) {
+		put(t, busy, produced(4, 0, n, false, "steady"))
+		next = floodUntilRefused(t, h, busy, next)
+		next = floodUntilRefused(t, h, h.partition(fmt.Sprint("jobs", n%3)), next)
+		j.upMs.Add((14 * time.Minute).Milliseconds())
+		busy.log.Env.Memory.TrimProducers()
+		if !isDuplicate(t, quiet, 4, n) || !isDuplicate(t, busy, 4, n) {
 			t.Fatalf("the steady producer was forgotten in round %d", n)
 		}
+		j.upMs.Add((2 * time.Minute).Milliseconds())
+		busy.log.Env.Memory.TrimProducers()
 	}
 	evicted := h.o.Memory.Producers.Usage().Evictions
-	if len(quiet.Producers()) != 2 || quiet.LastStableOffset() != 0 || evicted != 504-70 {
+	if len(quiet.Producers()) != 2 || quiet.LastStableOffset() != 0 || evicted < 2000 {
 		t.Errorf("%d were evicted, leaving %+v", evicted, quiet.Producers())
 	}
 	if isDuplicate(t, quiet, 2, 7) || !isDuplicate(t, quiet, 2, 7) {
@@ -110,7 +152,7 @@ func TestStartWithMoreProducersThanFit(t *testing.T) {
 				}
 			}
 			known := len(older.Producers()) + len(newer.Producers())
-			if known != 110 || !isDuplicate(t, newer, 199, 0) || !isDuplicate(t, newer, 196, 0) {
+			if known != 400 || !isDuplicate(t, newer, 199, 0) || !isDuplicate(t, newer, 196, 0) {
 				t.Errorf("%v: %d producers, %d of them newer", topics, known, len(newer.Producers()))
 			}
 		}

@@ -31,7 +31,7 @@ var Families = []Family{
 	{"kaas_memory_share_waiting", KindGauge, []string{"share"}, "Connections and tasks that wait for memory of a share.", ""},
 	{"kaas_memory_share_waits_total", KindCounter, []string{"share"}, "Times that a connection or task had to wait for memory of a share.", ""},
 	{"kaas_memory_share_refusals_total", KindCounter, []string{"share"}, "Times that new state or work was refused because its share was full.", ""},
-	{"kaas_memory_share_evictions_total", KindCounter, []string{"share"}, "Entries that were dropped to make room in a share. For producers, each is one producer that one partition has forgotten.", ""},
+	{"kaas_memory_share_evictions_total", KindCounter, []string{"share"}, "Entries that were dropped to make room in a share. For producers, each is one producer that one partition has forgotten after at least 15 minutes of silence.", ""},
 
 	{"kaas_requests_total", KindCounter, []string{"api"}, "Requests that were answered.", "kafka.network:type=RequestMetrics,name=RequestsPerSec"},
 	{"kaas_request_bytes_total", KindCounter, []string{"api"}, "Bytes of requests that were answered.", "kafka.network:type=RequestMetrics,name=RequestBytes"},

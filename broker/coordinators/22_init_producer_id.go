@@ -1,6 +1,8 @@
 package coordinators
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,7 +19,8 @@ import (
 //     topic (KIP-679).
 //   - Without a transactional id every request gets a new producer id with epoch 0,
 //     whatever timeout, id and epoch it carries (v3+; KIP-360), except that id and
-//     epoch come together or not at all: INVALID_REQUEST.
+//     epoch come together or not at all: INVALID_REQUEST. While the memory for producers is
+//     short, a client that asks for many waits (producer_pace.go).
 //   - With one: the empty id is INVALID_REQUEST, a timeout above
 //     transaction.max.timeout.ms or not positive INVALID_TRANSACTION_TIMEOUT. An open
 //     transaction is aborted first: CONCURRENT_TRANSACTIONS until that is complete.
@@ -60,15 +63,34 @@ func (c *Coordinators) initProducerID(r *codec.Request) {
 		})
 		return
 	}
+	wait, granted := c.producerPace.turn(r.Session, r.ClientID, time.Now())
+	response := initProducerIDRefused(refusedCode)
+	if granted {
+		response = c.initIdempotent()
+	}
+	if wait == 0 {
+		r.Respond(response)
+		return
+	}
+	c.producerPace.warned.Warn(c.logger, "a client waits for new producer ids, because the memory for "+
+		"producers is short; make it reuse its producers, or raise the memory limit",
+		"principal", r.Session.Principal, "host", r.Session.RemoteHost, "clientId", string(r.ClientID))
+	c.producerPace.share.CountWaiting(1)
+	time.AfterFunc(wait, func() {
+		c.producerPace.share.CountWaiting(-1)
+		r.Respond(response)
+	})
+}
+
+func (c *Coordinators) initIdempotent() *kmsg.InitProducerIDResponse {
 	id, err := c.nextProducerID()
 	if err != nil {
 		c.logger.Error("no new producer id: the block of ids could not be reserved on disk", "error", err)
-		r.Respond(initProducerIDRefused(kerr.CoordinatorNotAvailable.Code))
-		return
+		return initProducerIDRefused(kerr.CoordinatorNotAvailable.Code)
 	}
 	response := kmsg.NewPtrInitProducerIDResponse()
 	response.ProducerID, response.ProducerEpoch = id, 0
-	r.Respond(response)
+	return response
 }
 
 // initTransactional asks the machine, a second time with a fresh producer id when it

@@ -75,7 +75,7 @@ type Options struct {
 	Clock    func() time.Time
 	// Cluster is nil outside cluster mode.
 	Cluster *Cluster
-	// Memory has the shares for groups and transactions. Nil: no limit.
+	// Memory has the shares for groups, transactions and producers. Nil: no limit.
 	Memory *budget.Budget
 	// MustVerify overrides transaction.partition.verification.enable=false. It may be nil.
 	MustVerify func() bool
@@ -103,6 +103,7 @@ type Coordinators struct {
 
 	// groupMemory also has the state of the share coordinator.
 	groupMemory, transactionMemory *coord.Ledger
+	producerPace                   producerPace
 
 	counters counters
 	// kinds is the table of coordinators; groups and transactions are its rows with their types.
@@ -134,6 +135,7 @@ func New(o Options) *Coordinators {
 	memory := cmp.Or(o.Memory, &budget.Budget{})
 	c.groupMemory = coord.NewLedger(memory.Groups, o.Logger, group.MemoryAdvice())
 	c.transactionMemory = coord.NewLedger(memory.Transactions, o.Logger, txn.MemoryAdvice())
+	c.producerPace.share = memory.Producers
 	c.mode = alone{c}
 	if o.Cluster != nil {
 		cluster := newCluster(c, *o.Cluster)

@@ -216,13 +216,20 @@ func (r *run) checkPressure() {
 	for share, figure := range map[string]string{
 		"requests":     "waits_total",
 		"sessions":     "refusals_total",
-		"producers":    "evictions_total",
 		"groups":       "refusals_total",
 		"transactions": "refusals_total",
 	} {
 		if r.share(share, figure) == 0 {
 			r.t.Errorf("the share %s was never full", share)
 		}
+	}
+	// The producers fit only because the idle ones are packed.
+	unpackedBytes := r.producers * jobPartitions * 384
+	if used := r.share("producers", "used_bytes"); used >= unpackedBytes {
+		r.t.Errorf("the share producers was never full: it has %d bytes", used)
+	}
+	if forgotten := r.share("producers", "evictions_total"); forgotten > 0 {
+		r.t.Errorf("%d producers were forgotten while they could retry", forgotten)
 	}
 	if r.metric("kaas_connections_delayed_total") == 0 {
 		r.t.Error("the leak never reached the limit of connections")

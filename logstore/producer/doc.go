@@ -5,5 +5,7 @@
 // It is a state machine without I/O and without a clock: check decides and changes nothing, apply changes and can't fail,
 // so an append that fails in between has left no trace.
 //
+// Idle producers are packed into a few bytes when memory is short; see Pool.
+//
 // It owns no goroutines. locallog calls it under Log.mu, and only the Pool has a lock of its own.
 package producer

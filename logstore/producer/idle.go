@@ -9,9 +9,11 @@ import (
 )
 
 const (
-	// snapshotProducers keeps a partition's snapshot well within the size of a file that is read
-	// whole, however much memory there is.
-	snapshotProducers = limits.StoreFileBytes / 4 / wideEntryBytes
+	// snapshotProducers is the most idle producers of a partition that are not packed. All bounds of
+	// a partition follow from it, and keep its snapshot within the size of a file that is read whole.
+	snapshotProducers = limits.StoreFileBytes / 8 / wideEntryBytes
+	// packedPerMs is the most replayed producers of a partition that are taken to be equally old.
+	packedPerMs = 64
 	// replayedApartMs is the most that RankReplayed assumes between two producers of a partition.
 	replayedApartMs = 1000
 	// smallMapEntries fit the first allocation of a Go map.
@@ -25,7 +27,7 @@ type link struct {
 	usedMs       int64
 }
 
-// idleList has what a partition may forget, in the order of use: verifications, and producers
+// idleList has what a partition may drop or pack, in the order of use: verifications, and producers
 // without an open transaction.
 type idleList struct {
 	oldest, newest *link
@@ -71,40 +73,63 @@ func (l *idleList) remove(x *link) {
 // Seen notes a sign of life other than an append, such as a retry. It postpones the producer's
 // eviction, but not its expiry.
 func (s *States) Seen(producerID, nowMs int64) {
-	if e := s.byID[producerID]; e != nil && e.txnFirstOffset < 0 {
-		s.idle.use(&e.link, nowMs)
+	if e := s.byID[producerID]; e != nil {
+		if e.txnFirstOffset < 0 {
+			s.idle.use(&e.link, nowMs)
+		}
+	} else if e := s.packed.find(producerID); e != nil {
+		e.usedMs = nowMs
+		s.packed.put(e)
+		s.account()
 	}
 }
 
-// LimitIdle bounds the producers without an open transaction, for states that are in no Pool.
+// LimitIdle bounds states that are in no Pool as a pool with this Capacity would.
 func (s *States) LimitIdle(most int) {
 	s.idleLimit = min(max(most, 1), snapshotProducers)
 	s.makeRoom()
 }
 
+func (s *States) mostIdle() int { return cmp.Or(s.idleLimit, snapshotProducers) }
+
 // makeRoom follows each change that may have added something.
 func (s *States) makeRoom() {
 	s.peak = max(s.peak, len(s.byID)+len(s.verifying))
-	for s.idle.count > cmp.Or(s.idleLimit, snapshotProducers) {
-		s.evictOldest()
+	for s.idle.count > s.mostIdle() {
+		s.packOldest()
 	}
 	s.account()
 	if s.pool != nil {
 		s.pool.makeRoom(s)
+	} else {
+		s.shedReplayed()
 	}
 }
 
-func (s *States) evictOldest() {
+// packOldest packs the longest idle producer, or drops a verification, which its producer repeats.
+func (s *States) packOldest() {
 	x := s.idle.oldest
 	if v := s.verifying[x.id]; v != nil && &v.link == x {
 		s.evictedGuard = max(s.evictedGuard, v.guard)
 		s.endVerification(x.id)
 		return
 	}
-	s.forget(x.id, s.byID[x.id])
-	s.dropSaved(x.id)
-	s.Changed = true
-	s.evicted++
+	e := s.byID[x.id]
+	s.forget(e.id, e)
+	if s.pool == nil && e.usedMs > s.snapshotMs {
+		e.usedMs = s.estimateReplayed(e)
+	}
+	s.packed.put(e)
+}
+
+// estimateReplayed returns when a replayed producer was last active. They come in the order of the
+// log, which overrules their timestamps.
+func (s *States) estimateReplayed(e *entry) int64 {
+	if s.estimated++; s.estimated%packedPerMs == 0 {
+		s.closedMs++
+	}
+	s.closedMs = max(s.closedMs, min(e.newestTimestampMs(), e.usedMs))
+	return s.closedMs
 }
 
 // shrink replaces maps that are half empty, because a Go map never frees its slots.
@@ -140,18 +165,31 @@ func (s *States) rankDecoded(entries []*entry) {
 // The log has only the producers' own timestamps, which can be anything. So the order of the log
 // overrules them, and its last producers count as recent in any case.
 func (s *States) RankReplayed(replayMs, modifiedMs int64) {
-	newer := int64(s.idle.count)
-	estimateMs := int64(0)
+	modifiedMs = min(modifiedMs, replayMs)
+	var replayed []*entry
+	highestMs := s.closedMs
 	for x := s.idle.oldest; x != nil; x = x.newer {
-		newer--
-		e := s.byID[x.id]
-		if e == nil || x.usedMs != replayMs {
-			continue
+		if e := s.byID[x.id]; e != nil && x.usedMs == replayMs {
+			replayed = append(replayed, e)
+			highestMs = max(highestMs, e.newestTimestampMs())
 		}
-		estimateMs = max(estimateMs, modifiedMs-newer*replayedApartMs)
-		if e.count > 0 {
-			estimateMs = max(estimateMs, e.batches[e.count-1].TimestampMs)
-		}
-		x.usedMs = min(estimateMs, modifiedMs, replayMs)
+	}
+	// Timestamps that end before the last append are those of old events, or of a late clock.
+	lateMs := max(modifiedMs-highestMs, 0)
+	if lateMs > 0 && s.estimated > 0 {
+		s.packed.update(func(e *entry) {
+			if e.lastTimestampMs == replayMs {
+				e.usedMs += lateMs
+			}
+		})
+	}
+	estimateMs := s.closedMs + lateMs
+	for i, e := range replayed {
+		newer := int64(len(replayed) - 1 - i)
+		estimateMs = max(estimateMs, e.newestTimestampMs()+lateMs, modifiedMs-newer*replayedApartMs)
+		e.usedMs = min(estimateMs, modifiedMs)
+	}
+	if len(replayed) > 0 {
+		s.closedMs = max(s.closedMs, modifiedMs)
 	}
 }

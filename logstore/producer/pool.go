@@ -2,42 +2,42 @@ package producer
 
 import (
 	"container/heap"
-	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 
-	"kaas/codec/batch"
 	"kaas/internal/base/budget"
 )
 
-// ErrNoMemory refuses the first batch of a transaction in a partition. It may be sent again.
-var ErrNoMemory = errors.New("the broker's memory for producers is full")
-
 const (
-	// stateBytes is charged for a producer in one partition, for a verification, and for the copy
+	// stateBytes is charged for a producer that is not packed, for a verification, and for the copy
 	// of an entry that a snapshot keeps. It includes a wideEntry, for encoding a snapshot.
 	stateBytes = 384
 	// evictionSteps bounds the work that one append does for others.
 	evictionSteps = 64
 )
 
-// Pool bounds the States of all partitions together, by forgetting the longest idle producers.
+// Pool bounds the States of all partitions together, without forgetting a producer that may still
+// retry. It packs the longest idle producers. When the packed ones take too much, it forgets those
+// that have been silent for limits.ProducerRetry (forget.go), and then refuses new ones (admit.go).
 //
 // Each partition orders its own producers under its own lock, so an append of a known producer
 // touches nothing shared. The pool has a heap of the partitions by their oldest producer. A key in
 // it may be too old, and is corrected when it reaches the top.
 //
-// An append evicts while it holds its partition's lock, so it only tries the lock of another one.
-// If that is busy, the eviction is left to a later append. The last eighth of the share is kept
+// An append packs while it holds its partition's lock, so it only tries the lock of another one.
+// If that is busy, the work is left to a later append. The last eighth of the share is kept
 // free for this. Once it is used up, as when a volume is frozen, busy partitions are passed over.
-//
-// Open transactions get three quarters of the share, so idempotent producers are never refused.
-// Refusing one could reorder its records, since an unknown producer may begin at any sequence.
 type Pool struct {
 	share       *budget.Share
 	clockStepMs func() int64
+	nowMs       func() int64
 	idle        atomic.Int64 // the length of all idle lists
+	packedBytes atomic.Int64
+	holderCount atomic.Int64 // the length of holders
+
+	sweptMs  atomic.Int64
+	hasLarge atomic.Bool // a partition may be above partitionForgets
+	joined   atomic.Bool // states have joined since the last sweep
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -45,14 +45,22 @@ type Pool struct {
 	// postponed counts the appends in a row that found the top partition busy.
 	// +checklocks:mu
 	postponed int64
+
+	holdersMu sync.Mutex // a leaf
+	// holders are the states with packed producers, and their locks.
+	// +checklocks:holdersMu
+	holders map[*States]*sync.Mutex
 }
 
 // membership is what States have for their Pool.
 type membership struct {
-	pool                 *Pool       // nil: none
-	lock                 *sync.Mutex // guards the States
-	charged, chargedIdle int
-	queued               bool // in Pool.byAge; written with both locks held
+	pool                             *Pool       // nil: none
+	lock                             *sync.Mutex // guards the States
+	chargedIdle                      int
+	chargedBytes, chargedPackedBytes int64
+	joinedMs                         int64
+	refused                          refusals
+	queued                           bool // in Pool.byAge; written with both locks held
 
 	// These are guarded by Pool.mu.
 	heapIndex int
@@ -62,16 +70,32 @@ type membership struct {
 // NewPool returns a pool within share. Its members are given times of a monotonic clock, and
 // clockStepMs says how far the wall clock is ahead of that.
 func NewPool(share *budget.Share, clockStepMs func() int64) *Pool {
-	return &Pool{share: share, clockStepMs: clockStepMs}
+	return &Pool{
+		share:       share,
+		clockStepMs: clockStepMs,
+		nowMs:       func() int64 { return 0 },
+		holders:     map[*States]*sync.Mutex{},
+	}
 }
 
-// eighth is how many states fit an eighth of the share.
-func (p *Pool) eighth() int64 { return max(p.share.LimitBytes()/stateBytes/8, 1) }
+// UseClock gives the pool the clock of its members, before it is used. Without one, no producer
+// becomes old enough to be forgotten.
+func (p *Pool) UseClock(nowMs func() int64) { p.nowMs = nowMs }
 
-// Capacity is how many producers all partitions together keep.
-func (p *Pool) Capacity() int { return int(7 * p.eighth()) }
+// eighth is how many states fit an eighth of what the packed producers leave of the share.
+func (p *Pool) eighth() int64 {
+	limitBytes := p.share.LimitBytes()
+	return max(max(limitBytes-p.packedBytes.Load(), limitBytes/4)/stateBytes/8, 1)
+}
 
-func (p *Pool) used() int64 { return p.share.UsedBytes() / stateBytes }
+// Capacity is how many idle producers one partition keeps without packing them. Its snapshot is
+// encoded in one piece, so that is sized by the memory too.
+func (p *Pool) Capacity() int {
+	return int(min(max(p.share.PlannedBytes()/4/wideEntryBytes, 1), snapshotProducers))
+}
+
+// used counts the states that are not packed.
+func (p *Pool) used() int64 { return (p.share.UsedBytes() - p.packedBytes.Load()) / stateBytes }
 
 // crowded leaves idle producers an eighth even if stored transactions exceed the share.
 func (p *Pool) crowded() bool {
@@ -89,12 +113,20 @@ func (p *Pool) mostlyEmpty() bool { return p.share.UsedBytes() < p.share.Minimum
 // The caller holds lock, which guards them from now on, and calls Trim after releasing it.
 func (s *States) Join(p *Pool, lock *sync.Mutex, nowMs int64) {
 	s.pool, s.lock = p, lock
-	s.idleLimit = 0
+	s.idleLimit = p.Capacity()
 	stepMs := p.clockStepMs()
-	for _, e := range s.byID {
+	convert := func(e *entry) {
 		e.lastTimestampMs = min(e.lastTimestampMs-stepMs, nowMs)
 		e.usedMs = min(e.usedMs-stepMs, nowMs)
 	}
+	for _, e := range s.byID {
+		convert(e)
+	}
+	if stepMs != 0 || s.closedMs > nowMs {
+		s.packed.update(convert)
+	}
+	s.joinedMs, s.closedMs = nowMs, min(s.closedMs-stepMs, nowMs)
+	defer p.joined.Store(true)
 	s.account()
 	p.enqueue(s)
 }
@@ -105,7 +137,7 @@ func (s *States) Leave() {
 	if p == nil {
 		return
 	}
-	s.charge(0, 0)
+	s.charge(0, 0, 0)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if s.queued {
@@ -124,37 +156,50 @@ func (s *States) clockStepMs() int64 {
 // account brings the share up to date.
 func (s *States) account() {
 	s.shrink()
+	if len(s.snapshots) == 0 {
+		s.packed.retiredBytes = 0
+	}
 	if s.pool == nil {
 		return
 	}
-	s.charge(len(s.byID)+len(s.verifying)+s.savedCount, s.idle.count)
+	states := int64(len(s.byID) + len(s.verifying) + s.savedCount)
+	s.charge(states*stateBytes+s.packed.retiredBytes, s.packed.heapBytes(), s.idle.count)
+	if s.above(partitionForgets) {
+		s.pool.hasLarge.Store(true)
+	}
 	if s.evicted > 0 {
 		s.pool.share.CountEvictions(s.evicted)
 		s.evicted = 0
 	}
 }
 
-func (s *States) charge(all, idle int) {
-	if all > s.charged {
-		s.pool.share.Take(int64(all-s.charged) * stateBytes)
-	} else if all < s.charged {
-		s.pool.share.Release(int64(s.charged-all) * stateBytes)
+func (s *States) charge(otherBytes, packedBytes int64, idle int) {
+	p := s.pool
+	if more := otherBytes + packedBytes - s.chargedBytes; more > 0 {
+		p.share.Take(more)
+	} else if more < 0 {
+		p.share.Release(-more)
 	}
-	s.pool.idle.Add(int64(idle - s.chargedIdle))
-	s.charged, s.chargedIdle = all, idle
+	p.idle.Add(int64(idle - s.chargedIdle))
+	if more := packedBytes - s.chargedPackedBytes; more != 0 {
+		p.packedBytes.Add(more)
+		p.share.Keep(more)
+	}
+	if (packedBytes > 0) != (s.chargedPackedBytes > 0) {
+		p.setHolder(s, packedBytes > 0)
+	}
+	s.chargedBytes, s.chargedPackedBytes, s.chargedIdle = otherBytes+packedBytes, packedBytes, idle
 }
 
-// CheckMemory decides whether a client's transactional batch may open a transaction here.
-func (s *States) CheckMemory(v batch.View) error {
-	p := s.pool
-	if p == nil || p.mostlyEmpty() || s.Open(v.ProducerID(), v.ProducerEpoch()) {
-		return nil
+func (p *Pool) setHolder(s *States, holds bool) {
+	p.holdersMu.Lock()
+	defer p.holdersMu.Unlock()
+	if holds {
+		p.holders[s] = s.lock
+	} else {
+		delete(p.holders, s)
 	}
-	if p.used()-p.idle.Load() < 6*p.eighth() {
-		return nil
-	}
-	p.share.CountRefusal()
-	return fmt.Errorf("%w of open transactions; end some, or raise the memory limit", ErrNoMemory)
+	p.holderCount.Store(int64(len(p.holders)))
 }
 
 func (p *Pool) enqueue(s *States) {
@@ -168,7 +213,7 @@ func (p *Pool) enqueue(s *States) {
 	heap.Push(&p.byAge, s)
 }
 
-// makeRoom evicts for held, whose lock the caller has.
+// makeRoom packs for held, whose lock the caller has.
 func (p *Pool) makeRoom(held *States) {
 	p.enqueue(held)
 	if !p.crowded() {
@@ -198,9 +243,10 @@ func (p *Pool) makeRoom(held *States) {
 	}
 }
 
-// Trim evicts until the producers fit. It returns false if it met a busy partition first. The
-// caller holds no partition's lock.
+// Trim packs and forgets producers until they fit. It returns false if it met a busy partition
+// first. The caller holds no partition's lock.
 func (p *Pool) Trim() bool {
+	defer p.sweep()
 	for p.crowded() {
 		p.mu.Lock()
 		busy := len(p.byAge) == 0 || p.evict(nil)
@@ -222,7 +268,7 @@ func (p *Pool) evict(held *States) (busy bool) {
 	return false
 }
 
-// step evicts from the top partition or corrects its key. It returns false if that one is busy.
+// step packs a producer of the top partition or corrects its key. It returns false if that one is busy.
 //
 // +checklocksignore: it does not know TryLock. The caller holds mu.
 func (p *Pool) step(held *States) bool {
@@ -234,7 +280,7 @@ func (p *Pool) step(held *States) bool {
 		defer s.lock.Unlock()
 	}
 	if s.idle.count > 0 && s.age() == s.heapKey {
-		s.evictOldest()
+		s.packOldest()
 		s.account()
 	}
 	if s.idle.count == 0 {

@@ -33,7 +33,7 @@ func flood(t *testing.T, s *States, from, to int64) {
 	}
 }
 
-// Each partition has had all of the share once, and snapshots wait meanwhile.
+// Each partition has had much of the share once.
 func TestShareCoversTheHeap(t *testing.T) {
 	heapBytes := func() int64 {
 		var m runtime.MemStats
@@ -42,46 +42,49 @@ func TestShareCoversTheHeap(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)
 	}
-	p := poolOf(10_000)
+	p := poolOf(20_000)
 	before := heapBytes()
 	var all []*States
 	for n := range int64(10) {
 		s := memberOf(p)
 		flood(t, s, n*20_000, n*20_000+10_000)
-		s.Snapshot()
+		snapshot := s.Snapshot()
 		flood(t, s, n*20_000+10_000, (n+1)*20_000)
+		snapshot.Encode(s.lock)
 		all = append(all, s)
 	}
-	each := (heapBytes() - before) / p.used()
-	t.Logf("%d bytes for each producer", each)
-	if each > stateBytes-wideEntryBytes || each < stateBytes/3 || p.used() != int64(p.Capacity()) {
-		t.Errorf("%d producers take %d bytes each", p.used(), each)
+	packedBytes := p.packedBytes.Load()
+	each := (heapBytes() - before - packedBytes) / p.used()
+	packedEach := packedBytes / (200_000 - p.used())
+	t.Logf("%d bytes for each producer, and %d for each packed one", each, packedEach)
+	if each > stateBytes-wideEntryBytes || each < stateBytes/3 || packedEach > 12 || p.share.FreeBytes() < 0 {
+		t.Errorf("%d producers take %d bytes each, and the packed ones %d", p.used(), each, packedEach)
 	}
 	for _, s := range all {
 		s.Leave()
 	}
-	if p.used() != 0 || p.idle.Load() != 0 {
+	if p.share.UsedBytes() != 0 || len(p.holders) != 0 || p.idle.Load() != 0 {
 		t.Errorf("%d stay counted, %d as idle", p.used(), p.idle.Load())
 	}
 }
 
-func TestLockedPartitionDoesNotStopEviction(t *testing.T) {
+func TestLockedPartitionDoesNotStopPacking(t *testing.T) {
 	t.Parallel()
-	p := poolOf(80)
+	p := poolOf(800)
 	frozen, other := memberOf(p), memberOf(p)
-	flood(t, frozen, 0, 70)
+	flood(t, frozen, 0, 500)
 	frozen.lock.Lock()
-	flood(t, other, 100, 1000)
+	flood(t, other, 1000, 3000)
 	frozen.lock.Unlock()
-	if frozen.Len() != 70 || other.Len() != 10 {
-		t.Fatalf("%d and %d producers", frozen.Len(), other.Len())
+	if len(frozen.byID) != 500 || other.Len() != 2000 || p.share.FreeBytes() < 0 {
+		t.Fatalf("%d and %d producers in %+v", len(frozen.byID), other.Len(), p.share.Usage())
 	}
-	if !p.Trim() || frozen.Len() != 60 || other.Len() != 10 {
-		t.Errorf("after the thaw, %d and %d producers", frozen.Len(), other.Len())
+	if !p.Trim() || frozen.Len() != 500 || frozen.packed.count == 0 || p.crowded() {
+		t.Errorf("after the thaw, %d of %d producers are packed", frozen.packed.count, frozen.Len())
 	}
 }
 
-func TestConcurrentEviction(t *testing.T) {
+func TestConcurrentPacking(t *testing.T) {
 	t.Parallel()
 	p := poolOf(800)
 	var all []*States
@@ -91,18 +94,24 @@ func TestConcurrentEviction(t *testing.T) {
 		all = append(all, s)
 		writers.Go(func() { flood(t, s, 0, 5000) })
 	}
+	writers.Go(func() {
+		for range 100 {
+			p.Trim()
+		}
+	})
 	writers.Wait()
 	p.Trim()
-	known := int64(0)
+	known, unpacked := 0, 0
 	for _, s := range all {
-		known += int64(s.Len())
+		known += s.Len()
+		unpacked += len(s.byID)
 	}
-	if evicted := p.share.Usage().Evictions; known != p.used() || known > 700 || known+evicted != 20_000 {
-		t.Errorf("%d known, %d counted, %d evicted", known, p.used(), evicted)
+	if known != 20_000 || int64(unpacked) != p.used() || p.share.FreeBytes() < 0 {
+		t.Errorf("%d known, %d not packed, %d counted", known, unpacked, p.used())
 	}
 }
 
-func TestWaitingSnapshotKeepsTheTransactionOfAnEvictedProducer(t *testing.T) {
+func TestWaitingSnapshotKeepsTheTransactionOfAPackedProducer(t *testing.T) {
 	t.Parallel()
 	p := poolOf(800)
 	s := memberOf(p)
@@ -115,8 +124,8 @@ func TestWaitingSnapshotKeepsTheTransactionOfAnEvictedProducer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.byID[1] != nil || !got.Open(1, 0) || got.Len() != 1 || p.used() != int64(s.Len()) {
-		t.Errorf("the snapshot has %+v; %d counted for %d", got.Producers(), p.used(), s.Len())
+	if s.byID[1] != nil || !got.Open(1, 0) || got.Len() != 499 || p.used() != int64(len(s.byID)) {
+		t.Errorf("the snapshot has %d producers; %d counted for %d", got.Len(), p.used(), len(s.byID))
 	}
 }
 
@@ -128,7 +137,7 @@ func TestVerificationsAreEvicted(t *testing.T) {
 		s.BeginVerification(id, 0, 0, true, id)
 	}
 	err := s.CheckGuard(data(t, 0, 0, 0, true, 1), guard)
-	if len(s.verifying) != 70 || !errors.Is(err, ErrNoMemory) {
+	if len(s.verifying) != s.pool.Capacity() || !errors.Is(err, ErrNoMemory) {
 		t.Errorf("%d verifications, and the first gets %v", len(s.verifying), err)
 	}
 }

@@ -1,11 +1,12 @@
 package producer
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
+	"slices"
 	"sort"
 	"sync"
 
@@ -65,6 +66,17 @@ func (e *entry) add(b Batch) {
 	e.count++
 }
 
+// olderBatches counts the batches before the newest.
+func (e *entry) olderBatches() int { return max(int(e.count)-1, 0) }
+
+// newestTimestampMs is the producer's own time of its newest batch, or 0.
+func (e *entry) newestTimestampMs() int64 {
+	if e.count == 0 {
+		return 0
+	}
+	return e.batches[e.count-1].TimestampMs
+}
+
 func (e *entry) find(v batch.View) *Batch {
 	if e.epoch != v.ProducerEpoch() {
 		return nil
@@ -104,6 +116,12 @@ type States struct {
 	lastGuard      uint64
 	snapshots      []*Snapshot // not encoded yet, oldest first
 	idle           idleList
+	packed         packed // the producers that are not in byID
+
+	// closedMs is about the time of the last append before the log was opened, and snapshotMs
+	// that of the last one before the snapshot from which the states come.
+	closedMs, snapshotMs int64
+	estimated            int // producers that were packed during a replay
 
 	idleLimit     int    // 0: snapshotProducers
 	evicted       int    // producers, since the share was last told
@@ -115,10 +133,28 @@ type States struct {
 	membership
 }
 
+// known returns a producer's entry for reading, or nil.
+func (s *States) known(producerID int64) *entry {
+	if e := s.byID[producerID]; e != nil {
+		return e
+	}
+	return s.packed.find(producerID)
+}
+
+// all yields every producer, for reading. An entry is valid until the next one.
+func (s *States) all(yield func(*entry) bool) {
+	for _, e := range s.byID {
+		if !yield(e) {
+			return
+		}
+	}
+	entriesOf(s.packed.blocks)(yield)
+}
+
 // Check decides over a data batch without changing anything. It returns the batch of the window that v repeats.
 // Matches ProducerStateManager and ProducerAppendInfo.
 func (s *States) Check(v batch.View, fromClient bool) (*Batch, error) {
-	e := s.byID[v.ProducerID()]
+	e := s.known(v.ProducerID())
 	if e == nil {
 		if v.ProducerEpoch() < noEpoch {
 			return nil, fmt.Errorf("%w: producer %d with epoch %d", ErrInvalidProducerEpoch, v.ProducerID(), v.ProducerEpoch())
@@ -167,7 +203,7 @@ func (e *entry) checkSequence(v batch.View) error {
 
 // CheckMarker decides over a control batch.
 func (s *States) CheckMarker(v batch.View, m Marker) error {
-	e := s.byID[v.ProducerID()]
+	e := s.known(v.ProducerID())
 	if e == nil {
 		return nil
 	}
@@ -217,7 +253,9 @@ func (s *States) Apply(v batch.View, m Marker, at Position, nowMs int64) {
 	savedBefore := s.savedCount
 	isNew := e == nil
 	if isNew {
-		e = &entry{epoch: v.ProducerEpoch(), coordinatorEpoch: -1, txnFirstOffset: -1}
+		if e = s.packed.take(v.ProducerID()); e == nil {
+			e = &entry{epoch: v.ProducerEpoch(), coordinatorEpoch: -1, txnFirstOffset: -1}
+		}
 		e.id, e.born = v.ProducerID(), s.snapshotCount
 		s.byID[e.id] = e
 	}
@@ -310,32 +348,13 @@ func (s *States) Committed(highWatermark int64) (first Position, any bool) {
 	return kept[0].first, true
 }
 
-// Expire forgets producers that were silent for expirationMs and have no open transaction. lock guards the states; it is taken
-// again and again for a moment.
-func (s *States) Expire(lock sync.Locker, nowMs, expirationMs int64) {
-	s.inParts(lock, func(id int64, e *entry) {
-		if e.txnFirstOffset < 0 && nowMs-e.lastTimestampMs >= expirationMs {
-			s.forget(id, e)
-			s.Changed = true
-		}
-	})
-	lock.Lock()
-	defer lock.Unlock()
-	for id, v := range s.verifying {
-		if nowMs-v.atMs >= expirationMs {
-			s.endVerification(id)
-		}
-	}
-	s.account()
-}
-
 // Snapshot format (ProducerStateManager.java, message ProducerSnapshot v1), big-endian; docs/dev/formats/snapshot.md:
 //
 //	version int16 = 1, crc uint32 (CRC32C of what follows), count int32, then per producer 46 bytes:
 //	producerId int64, epoch int16, lastSequence int32, lastOffset int64, offsetDelta int32, timestamp int64,
 //	coordinatorEpoch int32, currentTxnFirstOffset int64
 //
-// then, of ours, the older batches of the windows (readWindows).
+// then, of ours, the older batches of the windows (readWindow).
 const (
 	snapshotVersion     = 1
 	snapshotHeaderBytes = 10
@@ -349,7 +368,7 @@ func (s *States) Encode() []byte {
 	for id, e := range s.byID {
 		all = e.appendWide(all, id)
 	}
-	return finishSnapshot(all, s.clockStepMs())
+	return finishSnapshot(all, s.packed.blocks, s.clockStepMs())
 }
 
 // EncodeOpen is Encode for only the producers with an open transaction.
@@ -360,7 +379,19 @@ func (s *States) EncodeOpen() []byte {
 			all = e.appendWide(all, id)
 		}
 	}
-	return finishSnapshot(all, s.clockStepMs())
+	return finishSnapshot(all, nil, s.clockStepMs())
+}
+
+// decodedProducers is the size of a snapshot above which Decode packs the idle producers at once.
+const decodedProducers = 2048
+
+func decodeEntry(r []byte) entry {
+	e := entry{epoch: be16(r[8:]), lastTimestampMs: be64(r[snapshotTimestampAt:]), coordinatorEpoch: be32(r[34:]), txnFirstOffset: be64(r[38:])}
+	e.id, e.usedMs = be64(r), e.lastTimestampMs
+	if seq := be32(r[10:]); seq >= 0 {
+		e.add(Batch{seq, be32(r[22:]), be64(r[14:]), e.lastTimestampMs})
+	}
+	return e
 }
 
 // Decode reads a snapshot.
@@ -377,27 +408,40 @@ func Decode(b []byte) (*States, error) {
 	if n := be32(b[6:]); n < 0 || int64(len(b)-snapshotHeaderBytes) < int64(n)*snapshotEntryBytes {
 		return nil, fmt.Errorf("snapshot of %d producers has %d bytes", n, len(b))
 	}
-	s := New()
-	end := snapshotHeaderBytes + int(be32(b[6:]))*snapshotEntryBytes
-	entries := make([]*entry, 0, be32(b[6:]))
+	s, count := New(), int(be32(b[6:]))
+	end := snapshotHeaderBytes + count*snapshotEntryBytes
+	windows, hasWindows := bytes.CutPrefix(b[end:], []byte(windowsMagic))
+	if !hasWindows && end < len(b) {
+		return nil, fmt.Errorf("snapshot with %d bytes more than it has producers", len(b)-end)
+	}
+	var entries []*entry
+	var toPack []entry
 	for at := snapshotHeaderBytes; at < end; at += snapshotEntryBytes {
-		r := b[at:]
-		e := &entry{epoch: be16(r[8:]), lastTimestampMs: be64(r[snapshotTimestampAt:]), coordinatorEpoch: be32(r[34:]), txnFirstOffset: be64(r[38:])}
-		if seq := be32(r[10:]); seq >= 0 {
-			e.add(Batch{seq, be32(r[22:]), be64(r[14:]), e.lastTimestampMs})
+		e := decodeEntry(b[at:])
+		if hasWindows {
+			var err error
+			if windows, err = e.readWindow(windows); err != nil {
+				return nil, err
+			}
 		}
-		id := be64(r)
-		e.id = id
-		s.byID[id], entries = e, append(entries, e)
+		s.snapshotMs = max(s.snapshotMs, e.lastTimestampMs)
 		if e.txnFirstOffset >= 0 {
-			s.transactions = append(s.transactions, transaction{producerID: id, first: Position{Offset: e.txnFirstOffset, Base: -1}, lastOffset: -1})
+			s.transactions = append(s.transactions, transaction{producerID: e.id, first: Position{Offset: e.txnFirstOffset, Base: -1}, lastOffset: -1})
+		} else if count > decodedProducers {
+			if toPack = append(toPack, e); len(toPack) == blockEntries {
+				s.packed.load(toPack)
+				toPack = toPack[:0]
+			}
+			continue
 		}
+		s.byID[e.id] = new(e)
+		entries = append(entries, s.byID[e.id])
 	}
-	if end < len(b) {
-		if err := readWindows(b[end:], entries); err != nil {
-			return nil, err
-		}
+	if len(windows) > 0 {
+		return nil, fmt.Errorf("snapshot with %d bytes behind its windows", len(windows))
 	}
+	s.packed.load(toPack)
+	s.closedMs = s.snapshotMs
 	s.rankDecoded(entries)
 	sort.Slice(s.transactions, func(i, j int) bool { return s.transactions[i].first.Offset < s.transactions[j].first.Offset })
 	return s, nil
@@ -412,13 +456,21 @@ func New() *States {
 // (UnifiedLog.lastRecordsOfActiveProducers). lock guards the states; it is taken again and again for a moment.
 func (s *States) LastBatches(lock sync.Locker) map[int64]LastBatch {
 	all := map[int64]LastBatch{}
-	s.inParts(lock, func(id int64, e *entry) {
+	note := func(id int64, e *entry) {
 		last := LastBatch{Epoch: e.epoch, LastOffset: -1}
 		if e.count > 0 {
 			last.LastOffset = e.batches[e.count-1].LastOffset
 		}
 		all[id] = last
-	})
+	}
+	s.inParts(lock, note)
+	// One that was unpacked meanwhile is left out. Its last batch is too new to be compacted.
+	lock.Lock()
+	blocks := slices.Clone(s.packed.blocks)
+	lock.Unlock()
+	for e := range entriesOf(blocks) {
+		note(e.id, e)
+	}
 	return all
 }
 
@@ -429,10 +481,14 @@ type LastBatch struct {
 }
 
 // IDs are the producers that are known.
-func (s *States) IDs() iter.Seq[int64] { return maps.Keys(s.byID) }
+func (s *States) IDs() iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		s.all(func(e *entry) bool { return yield(e.id) })
+	}
+}
 
 // Len is how many producers are known.
-func (s *States) Len() int { return len(s.byID) }
+func (s *States) Len() int { return len(s.byID) + s.packed.count }
 
 // SnapshotTaken notes that a snapshot of now stands, or is about to be written, at offset.
 func (s *States) SnapshotTaken(offset int64) { s.Changed, s.SnapshotOffset = false, offset }

@@ -2,7 +2,7 @@ package producer
 
 import "testing"
 
-// full has as many producers as a partition remembers; the one with id i was last heard of at i.
+// full has as many producers as a partition keeps without packing; the one with id i was last heard of at i.
 func full(t testing.TB) *States {
 	t.Helper()
 	s := New()
@@ -12,7 +12,7 @@ func full(t testing.TB) *States {
 	return s
 }
 
-// TestProducersAreBounded: above the bound those go that were silent for long, never one with an open transaction.
+// TestProducersAreBounded: above the bound those are packed that were silent for long, never one with an open transaction.
 func TestProducersAreBounded(t *testing.T) {
 	t.Parallel()
 	const most, more = int64(snapshotProducers), 10_000
@@ -20,14 +20,13 @@ func TestProducersAreBounded(t *testing.T) {
 	s := full(t)
 	for id := most; id < most+more; id++ {
 		s.Apply(data(t, id, 0, 0, false, 1), Marker{}, Position{Offset: id}, id)
-		if int64(s.Len()) != min(id+1, most+open) {
-			t.Fatalf("%d producers", s.Len())
+		if int64(len(s.byID)) != min(id+1, most+open) {
+			t.Fatalf("%d producers are not packed", len(s.byID))
 		}
 	}
 	for id := range most + more {
-		e := s.byID[id]
-		if (id >= more || id%1000 == 7) && e == nil {
-			t.Fatalf("producer %d was forgotten", id)
+		if s.known(id) == nil || (id >= more || id%1000 == 7) && s.byID[id] == nil {
+			t.Fatalf("producer %d was forgotten or packed", id)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 package producer
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -22,12 +22,14 @@ const snapshotProducersAtOnce = 256
 // what that one has saved of it; else what the next one has; …; else it has not changed since. Encode sees each entry that
 // is in the map all the time at least once (Go's iteration promises it), and those that were taken out are listed.
 //
-// An entry that was born after a snapshot is left out of it. So may one that is evicted meanwhile.
+// An entry that was born after a snapshot is left out of it. That includes one that was unpacked since,
+// which the snapshot has in its copy of the packed blocks.
 type Snapshot struct {
 	states  *States          // nil: encoded
 	number  uint32           // States.snapshotCount, including this one
 	saved   map[int64]*entry // owner: the lock of states
 	gone    map[int64]bool   // saved ones that were taken out of the map; owner: the lock of states
+	blocks  []block          // the packed producers; owner: who encodes
 	encoded []byte           // owner: who encodes
 
 	encodedBytes int64 // immutable
@@ -47,12 +49,14 @@ func (n *Snapshot) EncodedBytes() int64 {
 
 // Snapshot takes one of now. Of few producers it is encoded at once.
 func (s *States) Snapshot() *Snapshot {
-	if len(s.byID) <= snapshotProducersAtOnce {
+	if s.Len() <= snapshotProducersAtOnce {
 		return Encoded(s.Encode())
 	}
 	s.snapshotCount++
 	n := &Snapshot{states: s, number: s.snapshotCount, saved: map[int64]*entry{}, gone: map[int64]bool{}}
+	n.blocks = s.packed.share()
 	s.snapshots = append(s.snapshots, n)
+	s.account()
 	return n
 }
 
@@ -81,23 +85,6 @@ func (s *States) forget(id int64, e *entry) {
 	delete(s.byID, id)
 }
 
-// dropSaved takes an evicted producer out of the waiting snapshots too, or its eviction would free
-// nothing. It stays if one of them has its open transaction, which a replay from there needs.
-func (s *States) dropSaved(id int64) {
-	for _, n := range s.snapshots {
-		if e := n.saved[id]; e != nil && e.txnFirstOffset >= 0 {
-			return
-		}
-	}
-	for _, n := range s.snapshots {
-		if n.saved[id] != nil {
-			delete(n.saved, id)
-			delete(n.gone, id)
-			s.savedCount--
-		}
-	}
-}
-
 // Encode makes the bytes of the snapshot. lock is the one that guards the states; it is taken again and again for a moment.
 // Snapshots of the same states are encoded in the order in which they were taken, one at a time.
 func (n *Snapshot) Encode(lock sync.Locker) []byte {
@@ -107,8 +94,9 @@ func (n *Snapshot) Encode(lock sync.Locker) []byte {
 	}
 	all := make([]wideEntry, 0, s.lenLocked(lock))
 	s.inParts(lock, func(id int64, e *entry) { all = s.appendSaved(all, id, e) })
-	n.encoded = finishSnapshot(n.endLocked(lock, all))
-	n.states, n.saved, n.gone = nil, nil, nil
+	all, clockStepMs := n.endLocked(lock, all)
+	n.encoded = finishSnapshot(all, n.blocks, clockStepMs)
+	n.states, n.saved, n.gone, n.blocks = nil, nil, nil, nil
 	return n.encoded
 }
 
@@ -198,7 +186,7 @@ func (e *entry) encode(b []byte, id int64) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(e.lastTimestampMs))
 	b = binary.BigEndian.AppendUint32(b, uint32(e.coordinatorEpoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(e.txnFirstOffset))
-	older := max(int(e.count)-1, 0)
+	older := e.olderBatches()
 	b = append(b, byte(older))
 	for _, x := range e.batches[:older] {
 		b = binary.BigEndian.AppendUint32(b, uint32(x.lastSequence))
@@ -209,61 +197,73 @@ func (e *entry) encode(b []byte, id int64) []byte {
 	return append(b, make([]byte, (Window-1-older)*olderBatchBytes)...)
 }
 
-// finishSnapshot makes the file of wide entries: sorted by producer id, each once, and behind them the windows, if there are any.
-// Adding clockStepMs makes their times wall times.
-func finishSnapshot(all []wideEntry, clockStepMs int64) []byte {
-	olderBytes := 0
-	for i := range all {
-		olderBytes += int(all[i][snapshotEntryBytes]) * olderBatchBytes
-		timestamp := all[i][snapshotTimestampAt:]
-		binary.BigEndian.PutUint64(timestamp, uint64(be64(timestamp)+clockStepMs))
-	}
-	slices.SortFunc(all, func(x, y wideEntry) int { return bytes.Compare(x[:8], y[:8]) }) // ids are not negative
-	all = slices.CompactFunc(all, func(x, y wideEntry) bool { return [8]byte(x[:8]) == [8]byte(y[:8]) })
-	b := make([]byte, snapshotHeaderBytes, snapshotHeaderBytes+len(all)*(snapshotEntryBytes+1)+len(windowsMagic)+olderBytes)
-	for i := range all {
-		b = append(b, all[i][:snapshotEntryBytes]...)
-	}
-	if olderBytes > 0 {
-		b = append(b, windowsMagic...)
-		for i := range all {
-			older := int(all[i][snapshotEntryBytes])
-			b = append(b, all[i][snapshotEntryBytes:snapshotEntryBytes+1+older*olderBatchBytes]...)
-		}
-	}
-	put16(b, snapshotVersion)
-	put32(b[6:], int32(len(all)))
-	binary.BigEndian.PutUint32(b[2:], crc32c.Sum(b[6:]))
-	return b
+func (w *wideEntry) id() int64 { return be64(w[:]) }
+
+// window is the number of older batches, followed by them.
+func (w *wideEntry) window() []byte {
+	return w[snapshotEntryBytes : snapshotEntryBytes+1+int(w[snapshotEntryBytes])*olderBatchBytes]
 }
 
-// readWindows takes over the older batches of entries, which are in the order of the file.
-func readWindows(b []byte, entries []*entry) error {
-	b, ours := bytes.CutPrefix(b, []byte(windowsMagic))
-	if !ours {
-		return fmt.Errorf("snapshot with %d bytes more than it has producers", len(b))
+// finishSnapshot makes the file of wide entries and packed ones: sorted by producer id, each once,
+// and behind them the windows, if there are any. Adding clockStepMs makes their times wall times.
+func finishSnapshot(all []wideEntry, blocks []block, clockStepMs int64) []byte {
+	slices.SortFunc(all, func(x, y wideEntry) int { return cmp.Compare(x.id(), y.id()) })
+	all = slices.CompactFunc(all, func(x, y wideEntry) bool { return x.id() == y.id() })
+	count, entriesBytes := len(all), 0
+	for i := range all {
+		entriesBytes += snapshotEntryBytes + len(all[i].window())
 	}
-	for _, e := range entries {
-		if len(b) == 0 {
-			return errors.New("snapshot whose windows end early")
-		}
-		older := int(b[0])
-		b = b[1:]
-		if older > Window-1 || older*olderBatchBytes > len(b) || older > 0 && e.count == 0 {
-			return fmt.Errorf("snapshot with a window of %d older batches", older)
-		}
-		newest, known := e.batches[0], e.count > 0
-		e.count = 0
-		for ; older > 0; older-- {
-			e.add(Batch{be32(b), be32(b[4:]), be64(b[8:]), be64(b[16:])})
-			b = b[olderBatchBytes:]
-		}
-		if known {
-			e.add(newest)
-		}
+	for i := range blocks {
+		count += int(blocks[i].count)
+		entriesBytes += int(blocks[i].fileBytes)
 	}
-	if len(b) > 0 {
-		return fmt.Errorf("snapshot with %d bytes behind its windows", len(b))
+	file := make([]byte, snapshotHeaderBytes+entriesBytes+len(windowsMagic))
+	at, end := snapshotHeaderBytes, snapshotHeaderBytes+count*snapshotEntryBytes
+	windowAt := end + copy(file[end:], windowsMagic)
+	write := func(w *wideEntry) {
+		timestamp := w[snapshotTimestampAt:]
+		binary.BigEndian.PutUint64(timestamp, uint64(be64(timestamp)+clockStepMs))
+		at += copy(file[at:], w[:snapshotEntryBytes])
+		windowAt += copy(file[windowAt:], w.window())
 	}
-	return nil
+	var unpacked wideEntry
+	for e := range entriesOf(blocks) {
+		for ; len(all) > 0 && all[0].id() < e.id; all = all[1:] {
+			write(&all[0])
+		}
+		e.encode(unpacked[:0], e.id)
+		write(&unpacked)
+	}
+	for i := range all {
+		write(&all[i])
+	}
+	if entriesBytes == count*(snapshotEntryBytes+1) { // all windows are empty
+		file = file[:end]
+	}
+	put16(file, snapshotVersion)
+	put32(file[6:], int32(count))
+	binary.BigEndian.PutUint32(file[2:], crc32c.Sum(file[6:]))
+	return file
+}
+
+// readWindow takes over the entry's older batches, and returns the windows of the next entries.
+func (e *entry) readWindow(b []byte) ([]byte, error) {
+	if len(b) == 0 {
+		return nil, errors.New("snapshot whose windows end early")
+	}
+	older := int(b[0])
+	b = b[1:]
+	if older > Window-1 || older*olderBatchBytes > len(b) || older > 0 && e.count == 0 {
+		return nil, fmt.Errorf("snapshot with a window of %d older batches", older)
+	}
+	newest, known := e.batches[0], e.count > 0
+	e.count = 0
+	for ; older > 0; older-- {
+		e.add(Batch{be32(b), be32(b[4:]), be64(b[8:]), be64(b[16:])})
+		b = b[olderBatchBytes:]
+	}
+	if known {
+		e.add(newest)
+	}
+	return b, nil
 }

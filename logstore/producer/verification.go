@@ -1,8 +1,10 @@
 package producer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"kaas/codec/batch"
 )
@@ -88,7 +90,7 @@ func (s *States) CheckGuard(v batch.View, guard uint64) error {
 		}
 		return fmt.Errorf("%w: the transaction of producer %d ended while its first batch here was being verified", ErrInvalidTxnState, v.ProducerID())
 	}
-	if known.raisesEpoch && v.BaseSequence() != 0 && s.byID[v.ProducerID()] == nil { // of one that is known Check has decided
+	if known.raisesEpoch && v.BaseSequence() != 0 && s.known(v.ProducerID()) == nil { // of one that is known Check has decided
 		return fmt.Errorf("%w: producer %d begins with sequence %d instead of 0", ErrOutOfOrderSequence, v.ProducerID(), v.BaseSequence())
 	}
 	if v.BaseSequence() > known.lowestSequence {
@@ -118,7 +120,7 @@ func (s *States) Open(producerID int64, epoch int16) bool {
 
 // CheckEpochs is what Check and CheckMarker would say of the epochs of a batch of this producer.
 func (s *States) CheckEpochs(producerID int64, epoch int16, isMarker, raised bool, coordinatorEpoch int32) error {
-	e := s.byID[producerID]
+	e := s.known(producerID)
 	switch {
 	case e == nil:
 	case epoch < e.epoch:
@@ -143,18 +145,34 @@ type Producer struct {
 
 // Producers lists those that are known, in no order.
 func (s *States) Producers() []Producer {
-	all := make([]Producer, 0, len(s.byID))
+	all := make([]Producer, 0, s.Len())
 	stepMs := s.clockStepMs()
-	for id, e := range s.byID {
-		p := Producer{ID: id, Epoch: e.epoch, LastSequence: -1, LastTimestampMs: e.lastTimestampMs + stepMs, CoordinatorEpoch: e.coordinatorEpoch, TxnFirstOffset: e.txnFirstOffset}
-		if e.count > 0 {
-			last := &e.batches[e.count-1]
-			p.LastSequence = last.lastSequence
-			if !e.marked {
-				p.LastTimestampMs = last.TimestampMs
-			}
-		}
-		all = append(all, p)
+	for e := range s.all {
+		all = append(all, e.describe(stepMs))
 	}
 	return all
+}
+
+// OpenTransactions lists the producers that have an open transaction, oldest first.
+func (s *States) OpenTransactions() []Producer {
+	var open []Producer
+	for _, e := range s.byID {
+		if e.txnFirstOffset >= 0 {
+			open = append(open, e.describe(s.clockStepMs()))
+		}
+	}
+	slices.SortFunc(open, func(a, b Producer) int { return cmp.Compare(a.TxnFirstOffset, b.TxnFirstOffset) })
+	return open
+}
+
+func (e *entry) describe(clockStepMs int64) Producer {
+	p := Producer{ID: e.id, Epoch: e.epoch, LastSequence: -1, LastTimestampMs: e.lastTimestampMs + clockStepMs, CoordinatorEpoch: e.coordinatorEpoch, TxnFirstOffset: e.txnFirstOffset}
+	if e.count > 0 {
+		last := &e.batches[e.count-1]
+		p.LastSequence = last.lastSequence
+		if !e.marked {
+			p.LastTimestampMs = last.TimestampMs
+		}
+	}
+	return p
 }

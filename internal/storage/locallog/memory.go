@@ -67,11 +67,12 @@ func NewMemory(b *budget.Budget, clock *Clock) *Memory {
 		maxAborted:       b.LimitBytes / MemoryPerAbortedBytes,
 		maxActiveAborted: b.Segments.PlannedBytes() / 4 / abortedTxnBytes,
 	}
+	m.Producers.UseClock(clock.UpMs)
 	b.Producers.OnLimitChange(m.TrimProducers)
 	return m
 }
 
-// TrimProducers evicts idle producers until they fit their share. Appends do what it leaves.
+// TrimProducers packs and forgets idle producers until they fit their share.
 func (m *Memory) TrimProducers() {
 	for try := 0; try < trimTries && !m.Producers.Trim(); try++ {
 		<-time.After(time.Millisecond)

@@ -26,6 +26,13 @@ func (p Producers) List() []producer.Producer {
 	return p.log.producers.Producers()
 }
 
+// OpenTransactions returns the producers that have an open transaction, oldest first.
+func (p Producers) OpenTransactions() []producer.Producer {
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	return p.log.producers.OpenTransactions()
+}
+
 // TryList is List that returns ErrStalled instead of waiting for a frozen volume.
 func (p Producers) TryList() ([]producer.Producer, error) {
 	l := p.log
@@ -125,7 +132,7 @@ func (a *Append) checkProducers() (*producer.Batch, error) {
 				return nil, err
 			}
 		}
-		if v.IsTransactional() && a.Origin == FromClient {
+		if a.Origin == FromClient {
 			if err := l.producers.CheckMemory(v); err != nil {
 				return nil, err
 			}

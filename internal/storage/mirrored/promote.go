@@ -1,8 +1,6 @@
 package mirrored
 
 import (
-	"cmp"
-	"slices"
 
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
@@ -80,11 +78,5 @@ func (c Copy) abort(t producer.Producer) (err error) {
 
 // OpenTransactions lists the producers that have an open transaction, oldest first.
 func (c Copy) OpenTransactions() []producer.Producer {
-	open := slices.DeleteFunc(c.log.Producers().List(), func(state producer.Producer) bool {
-		return state.TxnFirstOffset < 0
-	})
-	slices.SortFunc(open, func(a, b producer.Producer) int {
-		return cmp.Compare(a.TxnFirstOffset, b.TxnFirstOffset)
-	})
-	return open
+	return c.log.Producers().OpenTransactions()
 }
