@@ -566,7 +566,7 @@ func (p *producePartition) appendFailed(b *Broker, err error) {
 	}
 	if errors.Is(err, logstore.ErrNoProducerMemory) {
 		p.message = err.Error()
-		b.data.faults.Warn(b.Logger, "a transaction was refused", "error", err)
+		b.data.faults.Warn(b.Logger, "a new producer or transaction was refused", "topic", p.state.TopicName, "error", err)
 	}
 	if errors.Is(err, logstore.ErrWrongCRC) {
 		end := p.state.Log.LogEndOffset()

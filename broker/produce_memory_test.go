@@ -2,7 +2,9 @@ package broker
 
 import (
 	"reflect"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,9 +19,13 @@ import (
 
 func TestEvictedProducerStaysFenced(t *testing.T) {
 	t.Parallel()
-	memory := &budget.Budget{Producers: budget.NewShare("", 8<<10)}
+	memory := budget.New(1 << 30)
+	memory.Producers.Cap(8 << 10)
+	var skipped atomic.Int64
+	started := time.Now()
+	uptime := func() time.Duration { return time.Since(started) + time.Duration(skipped.Load()) }
 	topics := testTopics{"t": 1, meta.ConsumerOffsetsTopic: 3, meta.TransactionStateTopic: 3}
-	b := newDataBrokerWith(t, logstore.Options{Memory: memory}, topics)
+	b := newDataBrokerWith(t, logstore.Options{Memory: &memory, Uptime: uptime}, topics)
 	testutil.Await(t, "the coordinator", func() bool {
 		request := kmsg.NewPtrListTransactionsRequest()
 		return call[*kmsg.ListTransactionsResponse](t, b, testSession(), request).ErrorCode == 0
@@ -33,12 +39,14 @@ func TestEvictedProducerStaysFenced(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	successor := newTxnProducer(t, b, "evicted")
-	for id := range int64(50) {
+	for id := range int64(150) {
 		produceAnswer(t, b, testConnection(), "t", buildBatch(batch.Builder{HasProducer: true, ProducerID: id}, "v"))
 	}
-	if err := b.Store.Get("t", 0).CheckProducer(zombie.id, zombie.epoch, false, false, 0); err != nil {
-		t.Fatalf("the partition still knows the producer: %v", err)
-	}
+	testutil.Await(t, "the eviction of the producer", func() bool {
+		skipped.Add(int64(time.Minute))
+		memory.Reclaim()
+		return b.Store.Get("t", 0).CheckProducer(zombie.id, zombie.epoch, false, false, 0) == nil
+	})
 	for _, version := range []int16{9, 12} {
 		if r := zombie.produce(version, 0, 0, "v"); r.ErrorCode != kerr.InvalidProducerEpoch.Code {
 			t.Errorf("v%d: %+v", version, r)

@@ -21,6 +21,6 @@ func TestRequestsTakeNoMemoryFromState(t *testing.T) {
 	if b.Schemas.UsedBytes() < limits.RegistryRequestBytes {
 		t.Errorf("the request is not counted: %+v", b.Schemas.Usage())
 	}
-	expect(t, producers, b.Producers.LimitBytes())
-	expect(t, groups, b.Groups.LimitBytes())
+	expect(t, int(producers), int(b.Producers.LimitBytes()))
+	expect(t, int(groups), int(b.Groups.LimitBytes()))
 }
