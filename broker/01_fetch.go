@@ -519,12 +519,12 @@ func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking b
 		}
 	}
 	if p.fetchOffset >= p.bound || p.fetchOffset < p.logStartOffset {
-		// Nothing to read, in range or not, without a look at the segments.
-		// A consumer that comes from the source of a copy may be ahead of it, and must not be reset.
-		if p.fetchOffset < p.logStartOffset || p.fetchOffset > log.LogEndOffset() && !log.ReadOnly() {
+		if !log.InRange(p.fetchOffset) {
 			return logstore.ErrOffsetOutOfRange
 		}
-		return log.Err() // offline: not a partition without news
+		if max(p.fetchOffset, p.logStartOffset) >= p.bound { // nothing to read, without a look at the segments
+			return log.Err() // offline: not a partition without news
+		}
 	}
 	if maxBytes == 0 && !first && !log.IsRemote(p.fetchOffset) {
 		return nil // a remote offset is read all the same, which tells the cache that its block is still wanted

@@ -195,6 +195,7 @@ func (l *listOffsets) lookup(topic string, asked *kmsg.ListOffsetsRequestTopicPa
 	switch asked.Timestamp {
 	case timestampLatest:
 		answer.Offset, answer.LeaderEpoch = served.VisibleEnd(log, isolation), log.RecordEpoch()
+		answerGaps(log, asked, answer)
 	case timestampEarliest:
 		answerOffset(log, log.LogStartOffset(), answer)
 		if l.withLost {

@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/partdir"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 )
@@ -21,4 +22,14 @@ func answerLost(log *logstore.Partition, answer *kmsg.ListOffsetsResponseTopicPa
 		answer.UnknownTags.Set(checkpoint.LostTag, lost.Encode())
 	}
 	return err
+}
+
+// answerGaps tells a partition's gaps to a kaas command that asks, so that it counts none as lag.
+func answerGaps(log *logstore.Partition, asked *kmsg.ListOffsetsRequestTopicPartition,
+	answer *kmsg.ListOffsetsResponseTopicPartition) {
+	asked.UnknownTags.Each(func(tag uint32, _ []byte) {
+		if tag == partdir.GapsTag {
+			answer.UnknownTags.Set(tag, log.Gaps().Encode())
+		}
+	})
 }

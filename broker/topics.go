@@ -111,6 +111,8 @@ type MirroredLog struct {
 	Log *logstore.Partition
 	// Promote says that the topic has mirror.state=promoted.
 	Promote bool
+	// Planned says that the copy had all records of the source then.
+	Planned bool
 }
 
 // MirroredLogs lists them, in no order.
@@ -119,7 +121,8 @@ func (b *Broker) MirroredLogs() []MirroredLog {
 	for t := range b.catalog.View().Topics() {
 		for _, p := range t.Partitions {
 			if t.Mirrors(p) {
-				logs = append(logs, MirroredLog{p.Log, t.Config.MirrorState == config.MirrorPromoted})
+				promote := t.Config.MirrorState == config.MirrorPromoted
+				logs = append(logs, MirroredLog{p.Log, promote, t.Config.MirrorPlanned})
 			}
 		}
 	}

@@ -51,6 +51,7 @@ func (b *fakeBucket) archive(t testing.TB, p *Partition) (offered []remotelog.Se
 		for len(log) > 0 {
 			v, rest, err := batch.Next(log)
 			succeed(t, err)
+			s.EndOffset = v.LastOffset() + 1
 			s.Untimed = s.Untimed || locallog.IsUntimed(v)
 			if log, s.LastHeaderSum = rest, remotelog.HeaderSum(v); v.MaxTimestamp() > s.MaxTimestampMs {
 				s.MaxTimestampMs, s.MaxTimestampAt = v.MaxTimestamp(), v.LastOffset()

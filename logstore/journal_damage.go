@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"kaas/internal/base/partdir"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/volume"
@@ -21,22 +22,31 @@ func (s *Store) checkJournalFiles(d *logDir, c *journal.Contents) error {
 	return err
 }
 
-// reportJournalDamage tells a damaged block from one that a crash has torn, which is always the last.
-// The replay has ended there, and the later blocks may have the only copy of acknowledged records.
-// So the file gets a second name, which outlives the journal.
-func (s *Store) reportJournalDamage(d *logDir) {
+// checkJournalDamage tells a damaged block from one that a crash has torn, which is always the last.
+// The replay ends there, and the later blocks may have the only copy of acknowledged records of any
+// partition. So all go on behind a gap, and the file gets a second name, which outlives the journal.
+func (s *Store) checkJournalDamage(d *logDir, c *journal.Contents, partitions []volume.Partition) error {
+	if c == nil || !c.Torn {
+		return nil
+	}
 	name, position, err := journal.FindUnreachable(s.fs, d.path)
 	if err != nil {
 		s.logger.Error("cannot check the rest of the commit journal", "dir", d.path, "error", err)
 	}
 	if name == "" || err != nil {
-		return
+		return nil
+	}
+	for _, p := range partitions {
+		if err := partdir.NoteGap(s.fs, p.Path, p.Key.Topic); err != nil {
+			return errors.Join(err, c.Close())
+		}
 	}
 	d.Losses.Gaps.Add(1)
 	aside := fmt.Sprintf("%s.%d%s", name, s.nowMs(), layout.DamagedSuffix)
-	s.logger.Error("a block of the commit journal is damaged: the newest records may be lost, "+
-		"and their offsets used again", "file", name, "before", position, "setAside", aside)
+	s.logger.Error("a block of the commit journal is damaged: the newest records may be lost",
+		"file", name, "before", position, "setAside", aside)
 	if err := s.fs.Link(name, aside); err != nil {
 		s.logger.Error("cannot set the damaged commit journal aside", "file", name, "error", err)
 	}
+	return nil
 }

@@ -130,9 +130,19 @@ func testMissingDirectory(t *testing.T, unmounted, clean, lost bool) {
 		v.giveUp()
 		v.open()
 		for _, topic := range inB {
-			if p := v.partition(topic); p.LogEndOffset() != 0 {
+			p := v.partition(topic)
+			if p.LogEndOffset() != 0 {
 				t.Errorf("%s has %d records", topic, p.LogEndOffset())
 			}
+			putBehindGap(t, p, records("next"))
+		}
+		v.s.Known().Accepted(topicID, 0)
+		if r := put(t, v.partition("later"), records("first")); r.BaseOffset != 0 {
+			t.Errorf("a new topic begins at offset %d", r.BaseOffset)
+		}
+		succeed(t, v.s.Known().AllAsked())
+		if v.restart(); v.s.Known().MayBeLost(checkpoint.Key{Topic: "other"}, otherID) {
+			t.Errorf("the loss is remembered for good:\n%s", v.known())
 		}
 	} else {
 		if v.o.Dirs = both; unmounted {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/logstore/layout"
@@ -235,7 +236,10 @@ func TestLostRecordsAreReported(t *testing.T) {
 						t.Fatalf("reported again: %+v\n%s", h.s.Losses(), later)
 					}
 				}
-				if r := put(t, h.partition("t", fiveToASegment), records("next")); r.BaseOffset != lossRecords {
+				// Only a clean stop tells how many records a lost end had, and only within the directory.
+				gap := name == "directory" || after != stop && (name == "last segment" || name == "all files")
+				r := put(t, h.partition("t", fiveToASegment), records("next"))
+				if gap != partdir.EndsGap(r.BaseOffset) || !gap && r.BaseOffset != lossRecords {
 					t.Errorf("the next record has offset %d", r.BaseOffset)
 				}
 			})

@@ -125,3 +125,12 @@ func (p *Partition) EndOfCopiedGap(epochEnd int64, noWait bool) (int64, error) {
 // repeated after an error or a crash, and does nothing in a partition that is promoted or has never
 // followed a source.
 func (p *Partition) Promote() error { return mirrored.Of(&p.log).Promote() }
+
+// ForcePromotion is Promote for a copy that may lack records of its source. New records follow a
+// gap, so that none gets the offset of such a record.
+func (p *Partition) ForcePromotion() error {
+	if err := mirrored.Of(&p.log).PlaceGap(); err != nil {
+		return err
+	}
+	return p.Promote()
+}

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -144,7 +143,6 @@ func TestCopyKeepsOnlyGoodBatches(t *testing.T) {
 		"repeated":    {placed(0, 0, records("again", "second")), ErrCopyOverlaps},
 		"negative":    {placed(-5, 0, records("second")), ErrCorruptMessage},
 		"overflowing": {placed(math.MaxInt64, 0, records("second", "third")), ErrCorruptMessage},
-		"endless gap": {placed(limits.MirrorGapOffsets+2, 0, records("second")), ErrInvalidRecord},
 		"last epoch":  {placed(1, math.MaxInt32, records("second")), ErrInvalidRecord},
 	} {
 		t.Run(name, func(t *testing.T) {

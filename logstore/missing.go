@@ -146,6 +146,15 @@ func (s *Store) noteMissing(d *logDir, st *volume.State, present map[checkpoint.
 	return nil
 }
 
+// createLog makes the directory of a partition that no log directory lists. One that was given up may
+// have had it, and nothing says how far it got there.
+func (s *Store) createLog(d *logDir, p *Partition) error {
+	if s.known.MayBeLost(p.log.Key(), p.log.TopicID) {
+		return d.opener.Recreate(&p.log, volume.Listed{})
+	}
+	return d.opener.Create(&p.log)
+}
+
 // recreateMissing creates a partition again that a log directory lists and no longer holds. Its log is
 // empty and starts after the last offset that is known to have been acknowledged. It returns nil for a
 // partition that is new. Caller: exclusive.
@@ -178,6 +187,6 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 	if p.LogStartOffset() < was.EndOffset {
 		what, remedy = "it continues after its last offset, and its records stay in the bucket", "stop all brokers and run kaas doctor --repair --from s3://BUCKET/PREFIX (or azblob://CONTAINER/PREFIX)"
 	}
-	s.logger.Error("the directory of a partition is missing: "+what, "dir", p.log.Path(), "topic", key.Topic, "partition", key.Partition, "nextOffset", was.EndOffset, "remedy", remedy)
+	s.logger.Error("the directory of a partition is missing: "+what, "dir", p.log.Path(), "topic", key.Topic, "partition", key.Partition, "endOffset", was.EndOffset, "remedy", remedy)
 	return p, nil
 }

@@ -3,6 +3,7 @@ package logstore
 import (
 	"sync/atomic"
 
+	"kaas/internal/base/partdir"
 	"kaas/internal/storage/compaction"
 	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/tier"
@@ -78,6 +79,16 @@ func (p *Partition) DurableOffset() int64 { return p.log.Durable() }
 
 // SizeBytes is the sum of the sizes of the local segments. Tiers has the others.
 func (p *Partition) SizeBytes() int64 { return p.log.SizeBytes() }
+
+// Gaps are the offsets that were left unused after losses.
+func (p *Partition) Gaps() partdir.Gaps { return p.log.Gaps() }
+
+// InRange reports whether a consumer may have this position: it is in the log or at its end, or in a
+// gap whose end the log start has not passed. A consumer that comes from the source of a copy may
+// also be ahead of that.
+func (p *Partition) InRange(offset int64) bool {
+	return p.log.InRange(offset) || offset >= p.log.Start() && p.ReadOnly()
+}
 
 // LeaderEpoch is the newest epoch that the log knows; 0 for a new log. In a mirrored
 // partition it is the serving epoch.

@@ -35,6 +35,9 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 			return 0, err
 		}
 	}
+	if err := s.checkJournalDamage(d, st.Journal, tasks); err != nil {
+		return 0, err
+	}
 	for _, path := range deleted {
 		s.janitor.Remove(path)
 	}
@@ -113,9 +116,6 @@ func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 	log := s.logger.With("dir", d.path, "blocks", c.Blocks, "torn", c.Torn)
 	if c.Gap {
 		log.Error("blocks of the commit journal are missing: the disk lost what it had synced")
-	}
-	if c.Torn {
-		s.reportJournalDamage(d)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

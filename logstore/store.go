@@ -452,7 +452,7 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDi
 	p := s.newPartition(d, key, filepath.Join(d.path, layout.PartitionDir(key.Topic, key.Partition)))
 	p.log.TopicID = topicID
 	p.SetConfig(c)
-	if err := d.opener.Create(&p.log); err != nil {
+	if err := s.createLog(d, p); err != nil {
 		return nil, p.log.Wrap(locallog.StorageError(err))
 	}
 	s.mu.Lock()

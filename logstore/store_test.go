@@ -196,7 +196,7 @@ func build(b *batch.Builder) []byte {
 
 func put(t testing.TB, p *Partition, b []byte) AppendResult {
 	t.Helper()
-	return putWith(t, p, b, AppendOptions{})
+	return putWith(t, p, b, AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 }
 
 func putWith(t testing.TB, p *Partition, b []byte, o AppendOptions) AppendResult {

@@ -12,6 +12,7 @@ import (
 	"kaas/coord"
 	"kaas/group"
 	"kaas/internal/base/contain"
+	"kaas/internal/base/partdir"
 	"kaas/internal/service/lag"
 	"kaas/internal/share/sharestate"
 )
@@ -184,10 +185,17 @@ func (c *Coordinators) answerShareOffsets(r *codec.Request, response *kmsg.Descr
 		return
 	}
 	submitted := c.submitWork(codec.Guarded(r, c.logger, func(r *codec.Request) {
-		for i, backlog := range c.backlogs(positions) {
+		backlogs := c.backlogs(positions)
+		if slices.ContainsFunc(backlogs, func(b lag.Backlog) bool { return partdir.MayFollowGap(b.HighWatermark) }) {
+			for i := range positions { // only now is it worth the reads
+				positions[i].Offset = started[i].state.StartOffset
+			}
+			backlogs = c.backlogs(positions)
+		}
+		for i, backlog := range backlogs {
 			for _, p := range started[i].answers {
 				if backlog.HighWatermark != lag.Unknown { // without a leader the start offset is still of use
-					p.Lag = backlog.HighWatermark - p.StartOffset - int64(started[i].state.CompleteCount)
+					p.Lag = backlog.HighWatermark - backlog.GapOffsets - p.StartOffset - int64(started[i].state.CompleteCount)
 				}
 			}
 		}

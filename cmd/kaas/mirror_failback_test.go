@@ -3,6 +3,7 @@
 package main
 
 import (
+	"strconv"
 	"fmt"
 	"log/slog"
 	"os"
@@ -87,9 +88,14 @@ func TestFailoverAndFailback(t *testing.T) {
 	second.start(nil)
 	testutil.Must(t, first.Close()) // not earlier, or another test's broker could get its port
 	second.run("produce orders")
+	offsets := strings.Fields(second.run("consume orders --from-beginning --exit --print offset,value"))
+	resumed, err := strconv.ParseInt(offsets[4], 10, 64)
+	if err != nil || resumed < 1<<40 {
+		t.Fatalf("the forced promotion has left no gap: %q", offsets)
+	}
 
 	first = newMirrorSite(t).start(second)
-	first.awaitStatus("orders 0 following 4 4 0")
+	first.awaitStatus(fmt.Sprintf("orders 0 following %d %[1]d 0", resumed+2))
 	first.run("mirror promote --all --timeout 1m")
 	first.start(nil)
 	first.run("produce orders")
@@ -97,11 +103,11 @@ func TestFailoverAndFailback(t *testing.T) {
 	// The old standby cannot follow with the data that it has.
 	second.start(first)
 	second.awaitStatus("a standby must start empty")
-	second.awaitStatus("orders 0 promoted 4 - - ")
+	second.awaitStatus(fmt.Sprintf("orders 0 promoted %d - - ", resumed+2))
 	second.refuses("mirror promote --all", "copies nothing from this source")
 
 	second = newMirrorSite(t).start(first)
-	second.awaitStatus("orders 0 following 6 6 0")
+	second.awaitStatus(fmt.Sprintf("orders 0 following %d %[1]d 0", resumed+4)) // no second gap
 	second.run("mirror status")
 }
 

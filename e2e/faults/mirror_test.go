@@ -188,7 +188,7 @@ func (s *standby) acceptsWrites() {
 		for r := range consumer.PollFetches(ctx).RecordsAll() {
 			partition := history.Partition{Topic: r.Topic, Index: r.Partition}
 			isNew := string(r.Key) == tornID
-			if isNew != (r.Offset == before[partition].End) {
+			if end := before[partition].End; isNew && r.Offset <= end || !isNew && r.Offset >= end {
 				s.t.Errorf("%v has the key %q at offset %d, and ended at %d", partition, r.Key, r.Offset, before[partition].End)
 			}
 			if isNew {

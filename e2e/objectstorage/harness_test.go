@@ -4,6 +4,7 @@ package objectstorage
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -18,9 +19,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/process"
+	"kaas/internal/base/partdir"
 	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/s3env"
 	"kaas/internal/testkit/testutil"
@@ -224,6 +228,39 @@ func (b *site) write(topic string, n int) {
 // The timestamps with which ListOffsets asks for the ends of a log.
 const latest, earliest, earliestLocal = -1, -2, -4
 
+// gaps are those that restores and forced promotions have left. The helpers here number the records
+// without them.
+func (b *site) gaps(topic string) (gaps partdir.Gaps) {
+	b.t.Helper()
+	client := b.client()
+	defer client.Close()
+	asked := kmsg.NewListOffsetsRequestTopicPartition()
+	asked.Timestamp = latest
+	asked.UnknownTags.Set(partdir.GapsTag, nil)
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
+	testutil.Eventually(b.t, func() error {
+		response, err := request.RequestWith(b.t.Context(), client)
+		if err != nil {
+			return err
+		}
+		answer := response.Topics[0].Partitions[0]
+		answer.UnknownTags.Each(func(_ uint32, content []byte) { gaps, err = partdir.DecodeGaps(content) })
+		return errors.Join(err, kerr.ErrorForCode(answer.ErrorCode))
+	})
+	return gaps
+}
+
+// offsetOf returns the offset of the record with a number.
+func offsetOf(gaps partdir.Gaps, number int64) int64 {
+	for _, r := range gaps.Ranges {
+		if number >= r.From {
+			number += r.To - r.From
+		}
+	}
+	return number
+}
+
 func (b *site) offset(topic string, timestamp int64) (offset int64) {
 	b.t.Helper()
 	admin := b.admin()
@@ -236,6 +273,9 @@ func (b *site) offset(topic string, timestamp int64) (offset int64) {
 		offset = listed[topic][0].Offset
 		return listed.Error()
 	})
+	if partdir.MayFollowGap(offset) {
+		offset -= b.gaps(topic).Count(0, offset)
+	}
 	return offset
 }
 
@@ -245,7 +285,9 @@ func (b *site) read(topic string, from, end int64) {
 	if got := b.offset(topic, latest); got != end {
 		b.t.Fatalf("%s ends at %d, want %d", topic, got, end)
 	}
-	client := b.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(from)}}), kgo.FetchMaxWait(100*time.Millisecond))
+	gaps := b.gaps(topic)
+	start := kgo.NewOffset().At(offsetOf(gaps, from))
+	client := b.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: start}}), kgo.FetchMaxWait(100*time.Millisecond))
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
 	defer cancel()
@@ -253,7 +295,7 @@ func (b *site) read(topic string, from, end int64) {
 		fetches := client.PollFetches(ctx)
 		must(b.t, fetches.Err())
 		for record := range fetches.RecordsAll() {
-			if record.Offset != next || string(record.Value) != value(topic, next) {
+			if record.Offset != offsetOf(gaps, next) || string(record.Value) != value(topic, next) {
 				b.t.Fatalf("%s has %.30q at offset %d; want offset %d", topic, record.Value, record.Offset, next)
 			}
 			next++

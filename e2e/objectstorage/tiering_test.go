@@ -30,8 +30,9 @@ func (b *site) tier(topic string, n int) {
 
 func (b *site) awaitLocalStart(topic string, want int64) {
 	b.t.Helper()
+	evicted := b.segmentFile(topic, offsetOf(b.gaps(topic), want-1))
 	eventually(b.t, fmt.Sprintf("%s is local from %d", topic, want), func() bool {
-		_, err := os.Stat(b.segmentFile(topic, want-1))
+		_, err := os.Stat(evicted)
 		return os.IsNotExist(err) && b.offset(topic, earliestLocal) == want
 	})
 }
@@ -191,7 +192,7 @@ func TestRefusedBrokerEvictsNothing(t *testing.T) {
 	k.run("restore", k.url, "--force", "--config", restored.ConfigFile())
 	old.awaitMetric("kaas_backup_refused", 1)
 	old.write("orders", 3)
-	restored.start().write("orders", 3) // the same offsets and sizes
+	restored.start().write("orders", 3) // the same sizes
 	restored.awaitLocalStart("orders", 5)
 	old.awaitRetentionCheck()
 	if local := old.offset("orders", earliestLocal); local != 2 {

@@ -121,7 +121,8 @@ func censusOf(store *logstore.Store) (c storeCensus) {
 			t := &c.topics[len(c.topics)-1]
 			t.partitions++
 			t.bytes += size
-			t.records += p.LogEndOffset()
+			end := p.LogEndOffset()
+			t.records += end - p.Gaps().Count(0, end)
 		}
 	}
 	return c

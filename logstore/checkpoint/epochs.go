@@ -139,16 +139,21 @@ func (c *Epochs) Decode(b []byte) error {
 }
 
 const (
-	// epochSkip is the least by which SkippedEpoch raises a leader epoch: more than a day of
-	// failovers. epochReserve is what it leaves of the range for later ones.
+	// epochSkip is by how much SkippedEpoch raises a leader epoch that is more than epochSlack ahead
+	// of the clock: more than a day of failovers. epochReserve is what it leaves of the range.
 	epochSkip    = 100_000
+	epochSlack   = 1000
 	epochReserve = 1 << 24
 )
 
 // SkippedEpoch returns a leader epoch that no client has seen in the cluster where known is from.
-// It goes by the clock, so that it is also above the results of earlier calls anywhere.
+// It goes by the clock, so that it is also above the results of earlier calls anywhere. It must not
+// get far ahead of the clock, or clients would ignore the leader after a restore of an older backup.
 func SkippedEpoch(known int32, now time.Time) int32 {
 	seconds := now.Unix() - time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
-	skipped := min(max(int64(known)+epochSkip, seconds), math.MaxInt32-epochReserve)
-	return max(known, int32(skipped))
+	skipped := max(int64(known)+1, seconds)
+	if skipped > seconds+epochSlack {
+		skipped = int64(known) + epochSkip
+	}
+	return max(known, int32(min(skipped, math.MaxInt32-epochReserve)))
 }

@@ -27,28 +27,38 @@ func (t *Task) fillGaps() (filled bool, err error) {
 	}
 	all := t.log.Segments
 	var gaps []gap
+	missing := func(from, to int64, before *Segment) {
+		for _, r := range t.plan.Gaps.Outside(from, to) {
+			gaps = append(gaps, gap{r.From, r.To, before})
+		}
+	}
 	for i, g := range all[:len(all)-1] {
 		next := all[i+1].BaseOffset
 		if t.plan.MayEndEarly(g.BaseOffset, next) {
 			continue
 		}
-		if end := t.sealedEnd(g, next); end < next {
-			if err := t.refuseLoss(end, next); err != nil {
-				return false, err
-			}
-			gaps = append(gaps, gap{end, next, g})
+		missing(t.sealedEnd(g, t.plan.Gaps.Before(next)), next, g)
+	}
+	for _, h := range gaps {
+		if err := t.refuseLoss(h.from, h.to); err != nil {
+			return false, err
 		}
 	}
 	floor := t.plan.Acknowledged
 	if !t.knownUnacknowledged(t.log.EndOffset) {
 		floor = t.plan.EndFloor()
 	}
+	if t.log.EndOffset < t.plan.Acknowledged && floor > t.log.EndOffset {
+		if err := t.noteUnknownEnd(); err != nil {
+			return false, err
+		}
+	}
 	if floor > t.log.EndOffset {
 		// The name of the new active segment keeps the log end, whatever happens to the rest.
 		if err := vfs.WriteFileAtomic(t.FS, layout.SegmentFile(t.Dir, floor, layout.LogSuffix), t.Dir, nil); err != nil {
 			return false, err
 		}
-		gaps = append(gaps, gap{t.log.EndOffset, floor, t.log.Active()})
+		missing(t.log.EndOffset, floor, t.log.Active())
 	} else if err := t.checkLastSegment(); err != nil {
 		return false, err
 	}
@@ -74,7 +84,7 @@ func (t *Task) fillGaps() (filled bool, err error) {
 		t.Logger.Error("records are missing from the log: consumers skip their offsets, which are not used again",
 			"dir", t.Dir, "firstOffset", h.from, "lastOffset", h.to-1, "remedy", RepairAdvice)
 	}
-	return len(gaps) > 0, nil
+	return len(gaps) > 0 || floor > t.log.EndOffset, nil
 }
 
 func (t *Task) noteLost(from, to int64) error {
@@ -112,6 +122,9 @@ func (t *Task) checkLastSegment() error {
 	g, end := t.log.Active(), t.log.EndOffset
 	rolled := t.plan.Has(g.BaseOffset, layout.SumsSuffix) && slices.Contains(t.plan.Snapshots, end) && g.SizeBytes > 0
 	if rolled || slices.Contains(t.plan.Orphans, end) {
+		if err := t.noteUnknownEnd(); err != nil {
+			return err
+		}
 		t.Gaps++
 		t.Logger.Error("the last segment of the log is missing, and it is unknown whether it held records",
 			"file", layout.SegmentFile(t.Dir, end, layout.LogSuffix))

@@ -19,8 +19,8 @@ import (
 	"kaas/logstore/producer"
 )
 
-// maxPlaceholderSegments keeps a wrong offset in a file's name from filling the disk. A longer gap
-// stays, and each start reports it.
+// maxPlaceholderSegments keeps a wrong offset in a file's name, or the loss of kaas-gaps, from filling
+// the disk. The rest of a longer gap is entered into that file.
 const maxPlaceholderSegments = 1024
 
 // writePlaceholder writes the segment that stands for the lost offsets of a gap: a batch without
@@ -81,7 +81,8 @@ func (t *Task) writePlaceholder(h gap) error {
 // extendPlaceholder fills the part of a gap that its first segment cannot span.
 func (t *Task) extendPlaceholder(from, to int64, leaderEpoch int32) error {
 	if to-from > maxPlaceholderSegments*math.MaxInt32 {
-		return nil
+		t.plan.Gaps = t.plan.Gaps.Including(from, to)
+		return t.plan.Gaps.Write(t.FS, t.Dir)
 	}
 	for from < to {
 		end := from + min(to-from, math.MaxInt32)

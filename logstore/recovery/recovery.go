@@ -122,6 +122,8 @@ type Log struct {
 
 	// Mirror is nil unless the partition has followed a source.
 	Mirror *checkpoint.Mirror
+	// Gaps are the offsets that are left unused after a loss.
+	Gaps partdir.Gaps
 
 	// Remote are the segments from LogStart to the first of Segments; nil: there are none, or RemoteLost is set.
 	Remote *remotelog.File
@@ -223,6 +225,9 @@ func (t *Task) run() error {
 		return err
 	}
 	if err := t.mendAborted(); err != nil {
+		return err
+	}
+	if err := t.placeGap(); err != nil {
 		return err
 	}
 	if err := t.settle(); err != nil || t.kept == nil {
@@ -593,7 +598,7 @@ func (t *Task) positionBefore(g *Segment, offset int64) (int64, error) {
 			m = g.Index
 		}
 	}
-	relative := int32(min(offset-g.BaseOffset, 1<<31-1))
+	relative := int32(min(max(offset-g.BaseOffset, 0), 1<<31-1))
 	at := int64(index.FloorOffset(m.Offsets.View(), relative))
 	if m == g.Index || at == 0 {
 		return at, nil

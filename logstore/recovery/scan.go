@@ -47,7 +47,7 @@ func (t *Task) scan() (changed bool, err error) {
 	for i := first; i < len(t.log.Segments); i++ {
 		g := t.log.Segments[i]
 		end, reason, err := t.scanSegment(g, next)
-		if err == nil && reason == nil && t.isDeleted(i) && end < all[i+1].BaseOffset {
+		if err == nil && reason == nil && t.isDeleted(i) && t.plan.Gaps.Past(end) < all[i+1].BaseOffset {
 			reason = fmt.Errorf("the segment ends at offset %d, the next one begins at %d", end, all[i+1].BaseOffset)
 		}
 		if (errors.Is(err, errBelowPoint) || err == nil && reason != nil) && t.isDeleted(i) {
@@ -62,9 +62,9 @@ func (t *Task) scan() (changed bool, err error) {
 		}
 		switch next = end; {
 		case !g.Sealed:
-		case t.knownUnacknowledged(end) && (reason != nil || all[i+1].BaseOffset > end):
+		case t.knownUnacknowledged(end) && (reason != nil || all[i+1].BaseOffset > t.plan.Gaps.Past(end)):
 			err = t.dropAfter(i)
-		case all[i+1].BaseOffset > max(end, t.plan.Acknowledged, t.CleanedTo):
+		case all[i+1].BaseOffset > max(t.plan.Gaps.Past(end), t.plan.Acknowledged, t.CleanedTo):
 			changed, err = t.setAsideAfter(i)
 		}
 		if changed || err != nil {

@@ -229,7 +229,7 @@ func (g *Segment) IndexBytes() int64 {
 func (g *Segment) PositionBefore(offset int64) (int64, error) { return g.positionBefore(offset, false) }
 
 func (g *Segment) positionBefore(offset int64, noWait bool) (int64, error) {
-	rel := relative(min(offset, g.BaseOffset+1<<31-1), g.BaseOffset)
+	rel := relative(min(max(offset, g.BaseOffset), g.BaseOffset+1<<31-1), g.BaseOffset)
 	return g.lookUp(noWait,
 		func(m *index.Writable) int32 { return index.FloorOffset(m.Offsets.View(), rel) },
 		func(x *sealedFiles) (int32, error) {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -28,7 +29,12 @@ type Known struct {
 	failed map[string]error // why an element of log.dirs can't be used; immutable after Open
 	looks  map[string]look  // by absolute path; immutable after Open
 
+	counted bool // the file has countComment; immutable after Open
+	givenUp int  // directories whose lines were deleted from the file; immutable after Open
+
 	mu sync.Mutex
+	// +checklocks:mu
+	givenUpInFile int // the file remembers them until their partitions are created again
 	// +checklocks:mu
 	entries []knownDir // of the file
 	// +checklocks:mu
@@ -211,8 +217,13 @@ func (k *Known) read() error {
 	if err != nil {
 		return err
 	}
+	listed := 0
 	for line := range strings.Lines(string(b)) {
 		line = strings.TrimSpace(line)
+		if count, found := strings.CutPrefix(line, countComment); found {
+			k.counted = true
+			listed, _ = strconv.Atoi(count) // a comment may be anything
+		}
 		if line == "" || line[0] == '#' {
 			continue
 		}
@@ -223,8 +234,22 @@ func (k *Known) read() error {
 		k.mu.Lock()
 		k.entries = append(k.entries, knownDir{id, strings.TrimSpace(path)})
 		k.mu.Unlock()
+		listed--
+	}
+	if k.givenUp = max(listed, 0); k.givenUp > 0 {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.keepMade, k.givenUpInFile = true, k.givenUp
 	}
 	return nil
+}
+
+// countComment precedes the lines of the file, and shows when one of them was deleted.
+const countComment = "# Directories: "
+
+// MayBeLost reports whether a partition that is in no log directory may have been in one that was given up.
+func (k *Known) MayBeLost(key checkpoint.Key, topicID [16]byte) bool {
+	return k.givenUp > 0 && !k.IsNew(key, topicID)
 }
 
 // settle notes the directories that are there, durably, before a partition can be made in one of them, and says which are
@@ -258,10 +283,10 @@ func (k *Known) settle(dirs []*Dir) error {
 	for _, d := range k.missing {
 		k.logger.Error("a log directory is missing, or can't be used: partitions that are in no other are offline until it is back", "dir", k.describe(d), "do", k.advice())
 	}
-	if len(k.entries) < 2 && len(before) == 0 || slices.Equal(before, k.entries) {
+	if len(k.entries) < 2 && len(before) == 0 || slices.Equal(before, k.entries) && k.counted {
 		return nil
 	}
-	return k.write(k.entries)
+	return k.write(k.entries, k.givenUpInFile)
 }
 
 func (k *Known) advice() string {
@@ -269,10 +294,11 @@ func (k *Known) advice() string {
 }
 
 // write replaces the file.
-func (k *Known) write(entries []knownDir) error {
+func (k *Known) write(entries []knownDir, givenUp int) error {
 	var b strings.Builder
 	b.WriteString("# Log directories that hold partitions: directory.id and path. What is in none that is there waits for those that are not.\n" +
 		"# Only if one is lost for good, with its records: stop the broker, delete its line, start.\n")
+	fmt.Fprintf(&b, "%s%d\n", countComment, len(entries)+givenUp)
 	for _, e := range entries {
 		fmt.Fprintf(&b, "%s %s\n", e.id, e.path)
 	}
@@ -399,14 +425,20 @@ func (k *Known) topics() string {
 // emptied before it was taken out, and is forgotten. What is missed otherwise is said once. Caller: who calls MayCreate.
 func (k *Known) AllAsked() error {
 	left, forgotten := k.unclaimed()
-	if len(forgotten) == 0 {
+	k.mu.Lock()
+	recreated := k.givenUpInFile > 0 && len(left) > 0
+	k.mu.Unlock()
+	if len(forgotten) == 0 && !recreated {
 		return nil
 	}
-	if err := k.write(left); err != nil { // not under mu: /readyz does not wait for a disk
+	if err := k.write(left, 0); err != nil { // not under mu: /readyz does not wait for a disk
 		return err
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if k.givenUpInFile = 0; len(forgotten) == 0 {
+		return nil
+	}
 	k.logger.Info("a log directory is missing and no partition was in it: it is forgotten", "dirs", k.names(forgotten))
 	k.entries, k.missing = left, slices.DeleteFunc(k.missing, func(e knownDir) bool { return slices.Contains(forgotten, e) })
 	return nil

@@ -14,6 +14,9 @@ const (
 	MirrorPromoted  = "promoted"
 )
 
+// MirrorPlannedKey is the topic key that tells a planned promotion from a forced one.
+const MirrorPlannedKey = "mirror.promotion.planned"
+
 const mirrorSourceKey = "mirror.source.config"
 
 var mirrorKeys = []Key{

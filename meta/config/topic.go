@@ -43,6 +43,8 @@ type Topic struct {
 
 	// MirrorState is "", MirrorFollowing or MirrorPromoted.
 	MirrorState string `key:"mirror.state"`
+	// MirrorPlanned says that the copy was complete when it was promoted.
+	MirrorPlanned bool `key:"mirror.promotion.planned"`
 
 	// RemoteStorageEnable is false if the broker has no tiering or the topic is compacted.
 	RemoteStorageEnable  bool `key:"remote.storage.enable"`

@@ -63,6 +63,9 @@ var topicKeys = []Key{
 		Doc: "Shortest time that a record stays uncompacted, in milliseconds."},
 	{Name: "min.insync.replicas", Type: Int, Default: "1", check: between(1, math.MaxInt32), Standing: NoEffect, Why: whyNoReplicas, Synonyms: []Synonym{{Name: "min.insync.replicas"}},
 		Doc: "Number of replicas that must hold a record before acks=all is acknowledged. No value makes a produce fail."},
+	{Name: MirrorPlannedKey, Type: Boolean, Default: "false", OwnKey: true, Internal: true,
+		Doc: "Set by kaas mirror promote together with mirror.state, once the copy has all records of " +
+			"the source. Without it a promotion counts as forced, and new records follow a gap in the offsets."},
 	{Name: MirrorStateKey, Type: String, Default: "", OwnKey: true, Internal: true,
 		check: check{oneOf("", MirrorFollowing, MirrorPromoted).ok, "following or promoted"},
 		Doc: "State of a mirrored topic. With following it is a read-only copy of the source's topic. " +

@@ -53,6 +53,9 @@ type Leader struct {
 
 // Log is everything that is known about one partition.
 type Log struct {
+	// restoredEnd is where a restore has left the log, which goes on behind a gap, or nil.
+	restoredEnd *int64
+
 	// Compacted logs may lack a record whose key has a later one.
 	Compacted bool
 	// Retention, if not 0, is the age from which records may be deleted.

@@ -41,19 +41,19 @@ var logModel = porcupine.Model{
 
 // logOperations uses the final log to settle the writes with an unknown outcome.
 func logOperations(log *Log) (operations []porcupine.Operation) {
-	final := map[string]Record{}
+	final, dense := map[string]Record{}, log.withoutGap()
 	for _, record := range log.Final {
 		final[record.ID] = record
 	}
 	for _, write := range log.Writes {
 		if record, found := final[write.ID]; write.Acked {
-			operations = append(operations, operation(write.Span, true, logStep{true, write.Offset, record.Epoch}))
+			operations = append(operations, operation(write.Span, true, logStep{true, dense(write.Offset), record.Epoch}))
 		} else if found {
-			operations = append(operations, operation(write.Span, false, logStep{true, record.Offset, record.Epoch}))
+			operations = append(operations, operation(write.Span, false, logStep{true, dense(record.Offset), record.Epoch}))
 		}
 	}
 	for _, read := range log.EndOffsets {
-		operations = append(operations, operation(read.Span, true, logStep{false, read.Offset, read.Epoch}))
+		operations = append(operations, operation(read.Span, true, logStep{false, dense(read.Offset), read.Epoch}))
 	}
 	return operations
 }

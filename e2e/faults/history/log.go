@@ -42,7 +42,8 @@ func (c *logCheck) checkFinal() {
 			c.checkSuccessor("the final log", log.Final[i-1], record)
 		}
 	}
-	if !log.Compacted && !log.Transactional && int64(len(log.Final)) != log.End-log.Start {
+	dense := log.withoutGap()
+	if !log.Compacted && !log.Transactional && int64(len(log.Final)) != dense(log.End)-dense(log.Start) {
 		c.add(Gap, c.partition, "%d records from offset %d up to %d", len(log.Final), log.Start, log.End)
 	}
 }

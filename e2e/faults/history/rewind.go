@@ -1,6 +1,7 @@
 package history
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -16,6 +17,7 @@ func (h *History) Rewind(cut time.Duration) *History {
 		Offsets: rewindOffsets(h.Offsets, cut), PipelineOffsets: rewindOffsets(h.PipelineOffsets, cut), Queues: h.rewindQueues(cut)}
 	for partition, whole := range h.Logs {
 		log := *whole
+		log.restoredEnd = new(log.End)
 		log.Writes, log.Reads = slices.Clone(log.Writes), map[string][]Record{}
 		for i, write := range log.Writes {
 			log.Writes[i].Acked = write.Acked && (write.Return < cut || write.Offset < log.End)
@@ -27,6 +29,35 @@ func (h *History) Rewind(cut time.Duration) *History {
 		rewound.Logs[partition] = &log
 	}
 	return rewound
+}
+
+// withoutGap returns a function that turns offsets into those that the log would have without the gap
+// of its restore.
+func (log *Log) withoutGap() func(offset int64) int64 {
+	from, to := int64(math.MaxInt64), int64(math.MaxInt64)
+	if log.restoredEnd != nil {
+		from = *log.restoredEnd
+	}
+	see := func(offset int64) {
+		if offset >= from {
+			to = min(to, offset)
+		}
+	}
+	see(log.End)
+	for _, record := range log.Final {
+		see(record.Offset)
+	}
+	for _, write := range log.Writes {
+		if write.Acked {
+			see(write.Offset)
+		}
+	}
+	return func(offset int64) int64 {
+		if offset >= to {
+			return offset - (to - from)
+		}
+		return offset
+	}
 }
 
 func (h *History) rewindQueues(cut time.Duration) map[string][]Delivery {

@@ -22,7 +22,7 @@ func TestTopicIsCopiedAgainWithTheSourcesID(t *testing.T) {
 	m := &mirror{fixture: c, here: c.client(), there: s.client()}
 	m.awaitSameTopic()
 	runKaas(t, "mirror", "promote", topic, "--force", "--bootstrap", c.Node(0).Address)
-	m.acceptsWrites()
+	m.acceptsWrites(true)
 
 	_, err := kadm.NewClient(m.here).DeleteTopic(t.Context(), topic)
 	must(t, err)

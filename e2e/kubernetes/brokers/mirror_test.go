@@ -65,7 +65,7 @@ func TestThreeBrokersMirrorASource(t *testing.T) {
 	stopLoad()
 	runKaas(t, "mirror", "promote", topic, "--timeout", "1m", "--bootstrap", c.Node(0).Address)
 	m.requireAllOfTheSource()
-	m.acceptsWrites()
+	m.acceptsWrites(false)
 
 	// A promoted partition that followed again would get these records.
 	writer := s.client(kgo.TransactionalID("forgotten"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -79,7 +79,7 @@ func TestThreeBrokersMirrorASource(t *testing.T) {
 				partition, log.End, written[partition].End, err)
 		}
 	}
-	m.acceptsWrites()
+	m.acceptsWrites(false)
 }
 
 // await is eventually with the last error in its message.
@@ -265,7 +265,7 @@ func (m *mirror) requireAllOfTheSource() {
 }
 
 // acceptsWrites commits a transaction with the id that the source's producer had.
-func (m *mirror) acceptsWrites() {
+func (m *mirror) acceptsWrites(behindGap bool) {
 	m.t.Helper()
 	before := m.readAll(m.here)
 	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
@@ -276,11 +276,12 @@ func (m *mirror) acceptsWrites() {
 		var log *logcopy.Log
 		eventually(m.t, "the transaction is complete", func() bool {
 			log = m.read(m.here, partition)
-			return log.Stable == before[partition].End+2
+			return len(log.Committed) > len(before[partition].Committed) &&
+				log.Stable == log.Committed[len(log.Committed)-1].Offset+2
 		})
 		got, theirs := log.Committed[len(log.Committed)-1], m.read(m.there, partition).LeaderEpoch
-		if got.Offset != before[partition].End || got.LeaderEpoch <= theirs {
-			m.t.Errorf("partition %d has its new record at offset %d in epoch %d, want %d in one above %d",
+		if end := before[partition].End; got.Offset < end || (got.Offset > end) != behindGap || got.LeaderEpoch <= theirs {
+			m.t.Errorf("partition %d has its new record at offset %d in epoch %d, after the end %d and epoch %d",
 				partition, got.Offset, got.LeaderEpoch, before[partition].End, theirs)
 		}
 	}

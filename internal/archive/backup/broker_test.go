@@ -71,9 +71,9 @@ func TestLossThatAStartAcceptsStaysInTheBucket(t *testing.T) {
 			if got := a.restoredKeys(); fmt.Sprint(got) != fmt.Sprint(v.latest) {
 				t.Fatalf("restored %v, want %v", got, v.latest)
 			}
-			_, err := p.DeleteRecords(7)
+			_, err := p.DeleteRecords(v.latest["h"])
 			testutil.Must(t, err)
-			if a.settle(); fmt.Sprint(a.restoredKeys()) != "map[h:7]" {
+			if a.settle(); fmt.Sprint(a.restoredKeys()) != fmt.Sprintf("map[h:%d]", v.latest["h"]) {
 				t.Errorf("after DeleteRecords the bucket has %v", a.restoredKeys())
 			}
 		})
@@ -97,7 +97,7 @@ func TestRecordsOnBothSidesOfAGapAreRestored(t *testing.T) {
 	into := testutil.MemoryDir(t)
 	_, err := Restore(t.Context(), Options{Bucket: a.memory, LogDirs: []string{into}, RestoreOptions: RestoreOptions{Copy: true}})
 	testutil.Must(t, err)
-	if keys, err := lastOffsets(openStoreAt(t, into).Get("t", 0)); err != nil || fmt.Sprint(keys) != "map[a:0 b:1 c:2 f:5]" {
+	if keys, err := lastOffsets(openStoreAt(t, into).Get("t", 0)); err != nil || fmt.Sprint(keys) != fmt.Sprintf("map[a:0 b:1 c:2 f:%d]", v.latest["f"]) {
 		t.Errorf("restored %v: %v", keys, err)
 	}
 }

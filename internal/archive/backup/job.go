@@ -215,7 +215,7 @@ func (j *job) stampSealed(plan *partdir.Plan) (sealed []candidate) {
 	all := j.deep || j.direct || plan.CleanedTo >= 0
 	for _, g := range slices.Backward(plan.Segments[:len(plan.Segments)-1]) {
 		stored := j.entry.Segment(g.Base)
-		if all || g.Swapping || stored == nil || stored.End != g.Next || !j.hasObject(stored) {
+		if all || g.Swapping || stored == nil || plan.Gaps.Past(stored.End) != plan.Gaps.Past(g.Next) || !j.hasObject(stored) {
 			sealed = append(sealed, candidate{Segment: g, stamp: stampOf(j.log.volume, g.File)})
 		}
 	}
@@ -327,7 +327,7 @@ func (j *job) putSegment(ctx context.Context, plan *partdir.Plan, c candidate) (
 	if err != nil {
 		return nil, ofUpload(fmt.Errorf("%s: %w", c.File, err))
 	}
-	if s.End > c.Next || s.End < c.Next && !plan.MayEndEarly(c.Base, c.Next) {
+	if s.End > c.Next || !plan.Adjoins(c.Base, s.End, c.Next) {
 		return nil, fmt.Errorf("%s ends at offset %d, and the next segment begins at %d", c.File, s.End, c.Next)
 	}
 	s.Inode, s.ModifiedMs = c.stamp.inode, c.stamp.modified.Sec*1e3+int64(c.stamp.modified.Nsec/1e6)

@@ -163,7 +163,7 @@ func (v *victim) create(keys string) *logstore.Partition {
 	p, err := v.store.Ensure("t", [16]byte{1}, 0, config)
 	testutil.Must(v.t, err)
 	for _, key := range strings.Split(keys, "") {
-		appended, err := p.Append(oneBatch(0, []byte(key), make([]byte, 300)), logstore.AppendOptions{})
+		appended, err := p.Append(oneBatch(0, []byte(key), make([]byte, 300)), logstore.AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 		testutil.Must(v.t, err)
 		committed := make(chan error, 1)
 		p.WhenCommitted(&logstore.Waiter{Offset: appended.LastOffset + 1, Done: func(_ *logstore.Waiter, err error) { committed <- err }})

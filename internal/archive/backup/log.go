@@ -287,7 +287,7 @@ func (l *partitionLog) readSmallFiles(plan *partdir.Plan, entries []vfs.Entry) e
 	}
 	l.files = nil
 	snapshot := layout.SegmentFile("", plan.Segments[0].Base, layout.SnapshotSuffix)
-	for _, name := range []string{snapshot, checkpoint.EpochsName, checkpoint.LostName} {
+	for _, name := range []string{snapshot, checkpoint.EpochsName, checkpoint.LostName, partdir.GapsName} {
 		if slices.ContainsFunc(entries, func(e vfs.Entry) bool { return e.Name == name }) {
 			content, err := l.volume.ReadFile(filepath.Join(l.path, name), l.memory.fileBytes())
 			if err != nil {
@@ -339,7 +339,7 @@ func (l *partitionLog) catchUp(ctx context.Context, see func(batch.View)) (err e
 		if i+1 == len(l.segments) {
 			break
 		}
-		if next := l.segments[i+1].Base; g.End < next && !plan.MayEndEarly(g.Base, next) {
+		if next := l.segments[i+1].Base; !plan.Adjoins(g.Base, g.End, next) {
 			return transient{fmt.Errorf("%s ends at offset %d, and the next segment begins at %d; check it with kaas doctor", g.path, g.End, next)}
 		}
 	}

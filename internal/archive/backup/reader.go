@@ -8,6 +8,7 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/logscan"
+	"kaas/internal/base/partdir"
 	"kaas/logstore/checkpoint"
 	"kaas/meta"
 )
@@ -17,6 +18,7 @@ type Reader struct{ from *stored }
 
 // Log is one partition of a backup.
 type Log struct {
+	Gaps partdir.Gaps
 	// CleanedTo is the offset below which it was compacted, or -1.
 	CleanedTo int64
 	// Segments are read without the checksums of their extents, so the caller must check each batch.
@@ -65,7 +67,7 @@ func (r *Reader) Log(ctx context.Context, topicID meta.UUID, index int32) *Log {
 	if i < 0 || topicID == (meta.UUID{}) {
 		return nil
 	}
-	l := &Log{CleanedTo: all[i].CleanedTo}
+	l := &Log{CleanedTo: all[i].CleanedTo, Gaps: gapsOf(all[i])}
 	for _, f := range all[i].Files {
 		if f.Path == checkpoint.MirrorName {
 			l.Mirror = f.Content

@@ -171,7 +171,7 @@ func (r *restorer) targets() (targets []*restoredPartition) {
 
 func (r *restorer) writeTargets(ctx context.Context, newest bucket.CutID, targets []*restoredPartition) (Summary, error) {
 	stale := r.from.reportStale(r.Progress)
-	w := partitionWriter{fs: r.fs, records: r.from.records, meter: r.meter, skipEpochs: r.Bucket != nil, skipDamaged: r.SkipDamaged}
+	w := partitionWriter{fs: r.fs, records: r.from.records, meter: r.meter, skipDamaged: r.SkipDamaged}
 	faults, err := w.write(ctx, targets)
 	if err != nil {
 		return Summary{}, err
@@ -358,9 +358,10 @@ func (r *restorer) finish() error {
 // findGaps reports whether Kafka's cleaner has left offsets unused between two segments, and returns
 // the end of the last range that the volume had lost, or 0.
 func findGaps(p *bucket.Partition) (ofCleaner bool, lostUpTo int64) {
+	gaps := gapsOf(p)
 	for i := 1; i < len(p.Segments); i++ {
 		switch next := p.Segments[i].Base; {
-		case p.Segments[i-1].End >= next || next <= p.LogStart:
+		case gaps.Past(p.Segments[i-1].End) >= next || next <= p.LogStart:
 		case next <= p.CleanedTo:
 			ofCleaner = true
 		default:

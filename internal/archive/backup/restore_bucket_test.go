@@ -197,8 +197,11 @@ func TestRestoreReadsEachObjectOnceAndTakesTheBucket(t *testing.T) {
 
 func TestSkippedEpochs(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	if first := checkpoint.SkippedEpoch(5, now); checkpoint.SkippedEpoch(5, now.Add(time.Hour)) < first+3600 || checkpoint.SkippedEpoch(first, now) < first+100_000 {
+	if first := checkpoint.SkippedEpoch(5, now); checkpoint.SkippedEpoch(5, now.Add(time.Hour)) < first+3600 || checkpoint.SkippedEpoch(first, now) != first+1 {
 		t.Error("a second restore is not above the first")
+	}
+	if got := checkpoint.SkippedEpoch(2e9, now); got != 2e9+100_000 {
+		t.Errorf("an epoch that is ahead of the clock becomes %d", got)
 	}
 	if got := checkpoint.SkippedEpoch(math.MaxInt32-1, now); got != math.MaxInt32-1 {
 		t.Errorf("the highest epoch becomes %d", got)

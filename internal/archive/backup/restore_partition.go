@@ -11,6 +11,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -34,13 +35,21 @@ func (p *restoredPartition) local() []*bucket.Segment {
 	return p.Segments[p.remote:]
 }
 
+// gapsOf returns a partition's kaas-gaps.
+func gapsOf(p *bucket.Partition) (gaps partdir.Gaps) {
+	for _, f := range p.Files {
+		if f.Path == partdir.GapsName {
+			gaps, _ = partdir.DecodeGaps(f.Content) // a recovery reports what a damaged file had
+		}
+	}
+	return gaps
+}
+
 // partitionWriter writes partitions of a backup as a start expects them.
 type partitionWriter struct {
 	fs      vfs.FS
 	records storedRecords
 	meter   *meter
-	// skipEpochs lets each log continue in a leader epoch that no client has seen.
-	skipEpochs bool
 	// skipDamaged writes what is left of missing and corrupt extents, for a repair to sort out.
 	skipDamaged bool
 }
@@ -108,14 +117,17 @@ func (w partitionWriter) finish(p *restoredPartition, damage map[*bucket.Segment
 			return err
 		}
 	}
+	stem, stray := layout.ParseStrayDir(p.Name)
+	if !stray {
+		stem = p.Name
+	}
+	topic, _, _ := layout.ParsePartitionDir(stem)
+	if err := partdir.NoteGap(w.fs, p.dir, topic); err != nil {
+		return err
+	}
 	// Without a record, a start at the first segment would tell a standby of a loss.
 	if len(p.Segments) > 0 && p.LogStart > 0 {
 		var start checkpoint.Offsets
-		stem, stray := layout.ParseStrayDir(p.Name)
-		if !stray {
-			stem = p.Name
-		}
-		topic, _, _ := layout.ParsePartitionDir(stem)
 		start.Add(topic, p.Index, p.LogStart)
 		if err := start.Write(w.fs, p.dir, layout.LogStartName); err != nil {
 			return err
@@ -126,10 +138,8 @@ func (w partitionWriter) finish(p *restoredPartition, damage map[*bucket.Segment
 			return err
 		}
 	}
-	if w.skipEpochs {
-		if err := w.writeEpochs(p.Partition, p.dir, mirror); err != nil {
-			return err
-		}
+	if err := w.writeEpochs(p.Partition, p.dir, mirror); err != nil {
+		return err
 	}
 	if p.remote > 0 { // it takes copies of the snapshot and the epochs
 		return remotelog.Write(w.fs, p.dir, p.Remote(segments[0].Base))

@@ -99,6 +99,10 @@ func readNumbers(fsys vfs.FS, name string, atLeast int) ([]int64, error) {
 	if err != nil {
 		return nil, err
 	}
+	return decodeNumbers(name, b, atLeast)
+}
+
+func decodeNumbers(name string, b []byte, atLeast int) ([]int64, error) {
 	var numbers []int64
 	fields := strings.Fields(string(b))
 	for i := 1; i < len(fields)-1; i++ {

@@ -62,9 +62,10 @@ type Plan struct {
 
 	// Mirror is nil unless the partition has followed a source.
 	Mirror *checkpoint.Mirror
+	Gaps   Gaps
 
 	// The plan was made without the files that these errors are about. See Usable.
-	LogStartErr, HandoverErr, KeptErr, RemoteErr, MirrorErr error
+	LogStartErr, HandoverErr, KeptErr, RemoteErr, MirrorErr, GapsErr error
 
 	fs    vfs.FS
 	files map[segmentFile]bool
@@ -203,6 +204,8 @@ func (p *Plan) readMetadata(name string) {
 		}
 	case checkpoint.MirrorName:
 		p.Mirror, p.MirrorErr = checkpoint.ReadMirror(p.fs, p.Dir)
+	case GapsName:
+		p.Gaps, p.GapsErr = ReadGaps(p.fs, p.Dir)
 	case layout.HandoverName:
 		var h Handover
 		h, p.HandoverErr = ReadHandover(p.fs, p.Dir)
@@ -254,6 +257,11 @@ func (p *Plan) Usable(logger *slog.Logger) error {
 		logger.Warn("checkpoint ignored", "file", p.path(layout.HandoverName), "reason", p.HandoverErr)
 	} else if p.HandoverErr != nil {
 		return p.HandoverErr
+	}
+	if errors.Is(p.GapsErr, checkpoint.ErrDamaged) {
+		logger.Warn("checkpoint ignored", "file", p.path(GapsName), "reason", p.GapsErr)
+	} else if p.GapsErr != nil {
+		return p.GapsErr
 	}
 	if p.MirrorErr != nil { // without the file, a copy could become writable
 		return p.MirrorErr

@@ -50,7 +50,7 @@ func KindOf(e vfs.Entry) (kind Kind, base int64, suffix string) {
 		kind = Journal
 	case e.Name == checkpoint.MetadataName, e.Name == checkpoint.EpochsName, e.Name == layout.LogStartName, e.Name == layout.HandoverName:
 		kind = Metadata
-	case e.Name == checkpoint.MirrorName, e.Name == checkpoint.LostName:
+	case e.Name == checkpoint.MirrorName, e.Name == checkpoint.LostName, e.Name == GapsName:
 		kind = Metadata
 	case e.Name == layout.MovedName:
 		kind = MovedMark

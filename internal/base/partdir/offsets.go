@@ -78,7 +78,10 @@ func (p *Plan) Deleted(next int64) bool { return next >= 0 && next <= p.LogStart
 // MissingFrom returns the first of the offsets that are missing before the segment at first, or first.
 // Retention records the new log start before it touches a file, and takes a segment's indexes before its log.
 // Below the local segments of a tiered log, RemoteLost tells instead.
-func (p *Plan) MissingFrom(first int64) int64 {
+func (p *Plan) MissingFrom(first int64) int64 { return min(first, p.Gaps.Past(p.knownStart(first))) }
+
+// knownStart is first unless something shows that the log starts before that segment.
+func (p *Plan) knownStart(first int64) int64 {
 	if p.Tiered {
 		return min(first, max(p.LogStart, p.LocalStart()))
 	}
@@ -102,7 +105,7 @@ func (p *Plan) UndeletedFrom(first int64, handedOver bool) int64 {
 	if p.Tiered || p.deletedWithoutCheckpoint(handedOver) {
 		return from
 	}
-	return min(from, max(p.LogStart, p.ListedStart))
+	return min(from, p.Gaps.Past(max(p.LogStart, p.ListedStart)))
 }
 
 // deletedWithoutCheckpoint reports whether retention explains a first segment beyond the recorded
@@ -112,6 +115,12 @@ func (p *Plan) deletedWithoutCheckpoint(handedOver bool) bool {
 		return p.LastDeleted >= p.LogStart
 	}
 	return p.UsedByKafka && p.Point > 0
+}
+
+// Adjoins reports whether nothing is lost between the segment at base, which ends at end, and the one
+// at next.
+func (p *Plan) Adjoins(base, end, next int64) bool {
+	return p.Gaps.Past(end) >= next || p.MayEndEarly(base, next)
 }
 
 // MayEndEarly reports whether nothing is lost if the segment at base ends before the one at next begins.

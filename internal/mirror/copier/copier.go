@@ -41,6 +41,8 @@ type Log struct {
 	Log *logstore.Partition
 	// Promote says that its topic has mirror.state=promoted.
 	Promote bool
+	// Planned says that the copy had all records of the source then.
+	Planned bool
 }
 
 // Options configure a Copier. All fields are required.
@@ -213,6 +215,7 @@ func (c *Copier) matchLogs() map[*logstore.Partition]*partition {
 			p = newPartition(l.Log, c.o.Logger)
 			signal(c.wakeWatcher)
 		}
+		p.planned.Store(l.Planned)
 		p.promote.Store(l.Promote)
 		next[l.Log] = p
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/mirror/report"
 	"kaas/internal/testkit/testutil"
@@ -87,9 +86,6 @@ func FuzzSourceFetch(f *testing.F) {
 		got := kmsg.NewFetchResponseTopicPartition()
 		got.ErrorCode, got.RecordBatches = code, testutil.RepairBatches(records)
 		got.HighWatermark, got.LogStartOffset = numbers.Int64(), numbers.Int64()
-		if needsManySegments(&got) {
-			return
-		}
 		at := newPosition(r, 0, time.Now(), 1)
 		at.got = &got
 		at.start = &knownStart{offset: got.LogStartOffset, lost: checkpoint.Lost{
@@ -113,18 +109,6 @@ func FuzzSourceFetch(f *testing.F) {
 			}
 			offset = header.LastOffset() + 1
 		}
-	})
-}
-
-// needsManySegments finds gaps that are allowed, but too long for vfs.Mem, which takes a
-// descriptor for each file.
-func needsManySegments(got *kmsg.FetchResponseTopicPartition) bool {
-	offsets := []int64{got.LogStartOffset}
-	for v, rest, err := batch.Next(got.RecordBatches); err == nil; v, rest, err = batch.Next(rest) {
-		offsets = append(offsets, v.BaseOffset())
-	}
-	return slices.ContainsFunc(offsets, func(offset int64) bool {
-		return 1<<35 < offset && offset < 2*limits.MirrorGapOffsets
 	})
 }
 

@@ -115,7 +115,11 @@ func (c *Copier) promote(p *partition) error {
 		return err
 	}
 	defer c.o.EpochsRaised() // a promotion that fails may have raised it too
-	if err := p.log.Promote(); err != nil {
+	promote := p.log.ForcePromotion
+	if p.planned.Load() {
+		promote = p.log.Promote
+	}
+	if err := promote(); err != nil {
 		return err
 	}
 	signal(c.wakeWatcher) // it finds what the source has beyond the promotion

@@ -38,6 +38,7 @@ type partition struct {
 	since  time.Time
 
 	promote atomic.Bool             // the topic has mirror.state=promoted
+	planned atomic.Bool             // and the copy was complete then
 	gone    atomic.Bool             // this broker no longer leads it
 	halted  atomic.Pointer[trouble] // see halt
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/partdir"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 )
@@ -123,6 +124,9 @@ func (at *position) findCompaction() (c compaction) {
 		v, after, err := batch.Next(rest)
 		if err != nil { // the end, or something that AppendCopied reports
 			return c
+		}
+		if partdir.EndsGap(v.BaseOffset()) { // the source has given no record the offsets before it
+			next = v.BaseOffset()
 		}
 		if gap := v.BaseOffset() - next; gap > 0 || lacksRecords(v) {
 			placeholder := v.IsFiller() && v.MaxTimestamp() == 0

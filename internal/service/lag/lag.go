@@ -55,10 +55,12 @@ type Backlog struct {
 	HighWatermark int64
 	// AgeMs is by the leader's clock. It is 0 if no record is unread, and may be Unknown.
 	AgeMs int64
+	// GapOffsets are those up to the high watermark that the log has left unused after a loss.
+	GapOffsets int64
 }
 
 // Unanswered returns the backlogs of n positions about which nothing is known.
-func Unanswered(n int) []Backlog { return slices.Repeat([]Backlog{{Unknown, Unknown}}, n) }
+func Unanswered(n int) []Backlog { return slices.Repeat([]Backlog{{Unknown, Unknown, 0}}, n) }
 
 // Resolve sorts the groups and their partitions, and fills in the lag. ask returns one Backlog for each
 // position.
@@ -89,7 +91,7 @@ func Resolve(groups []Group, ask func([]Position) []Backlog) {
 func (p *Partition) set(b Backlog) {
 	p.HighWatermark, p.Offsets, p.Seconds = b.HighWatermark, Unknown, Unknown
 	if b.HighWatermark != Unknown {
-		p.Offsets = max(b.HighWatermark-p.Committed-int64(p.Completed), 0) // a client may commit any offset
+		p.Offsets = max(b.HighWatermark-b.GapOffsets-p.Committed-int64(p.Completed), 0) // a client may commit any offset
 	}
 	if p.Offsets == 0 && p.Completed > 0 {
 		p.Seconds = 0

@@ -56,7 +56,7 @@ func TestMessages(t *testing.T) {
 			t.Errorf("a request of %d bytes was accepted", size)
 		}
 	}
-	backlogs := []Backlog{{7, 0}, {Unknown, Unknown}}
+	backlogs := []Backlog{{7, 0, 5}, {Unknown, Unknown, 0}}
 	if got, err := decodeBacklogs(encodeBacklogs(backlogs), 2); err != nil || !slices.Equal(got, backlogs) {
 		t.Errorf("%v, %v", got, err)
 	}
@@ -80,12 +80,12 @@ func TestSlowDiskDoesNotHoldUpASnapshot(t *testing.T) {
 	}
 	positions := []Position{{Offset: 0}, {Offset: 1}, {Partition: 1}}
 	for range 3 {
-		if got, want := r.Backlogs(positions), []Backlog{{1, Unknown}, {1, 0}, {Unknown, Unknown}}; !slices.Equal(got, want) {
+		if got, want := r.Backlogs(positions), []Backlog{{1, Unknown, 0}, {1, 0, 0}, {Unknown, Unknown, 0}}; !slices.Equal(got, want) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	}
 	close(disk)
-	testutil.Await(t, "the age is known", func() bool { return r.Backlogs(positions)[0] == Backlog{1, 3000} })
+	testutil.Await(t, "the age is known", func() bool { return r.Backlogs(positions)[0] == Backlog{1, 3000, 0} })
 	if r.Backlogs(positions); reads.Load() != 1 {
 		t.Errorf("the header was read %d times", reads.Load())
 	}

@@ -32,7 +32,7 @@ func TestPanicLeavesTheAgeUnknown(t *testing.T) {
 	r := NewReader(func(meta.UUID, int32) *logstore.Partition { return log }, time.Now, slog.New(slog.DiscardHandler))
 	r.wait = time.Minute
 	r.read = func(*logstore.Partition, int64) (header, error) { panic(contain.Injected("header")) }
-	if got := r.Backlogs([]Position{{}})[0]; got != (Backlog{1, Unknown}) {
+	if got := r.Backlogs([]Position{{}})[0]; got != (Backlog{1, Unknown, 0}) {
 		t.Errorf("got %+v", got)
 	}
 }

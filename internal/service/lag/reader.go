@@ -137,6 +137,7 @@ func (r *Reader) Backlogs(positions []Position) []Backlog {
 		}
 		b, cached := &backlogs[i], false
 		b.HighWatermark = log.HighWatermark()
+		b.GapOffsets = log.Gaps().Count(p.Offset, b.HighWatermark)
 		if b.AgeMs, cached = r.age(log, p, b.HighWatermark, nowMs); !cached && len(missing) < mostReads {
 			missing, toRead = append(missing, i), append(toRead, p)
 		}

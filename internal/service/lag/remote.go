@@ -144,6 +144,13 @@ func encodeBacklogs(backlogs []Backlog) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(backlog.HighWatermark))
 		b = binary.BigEndian.AppendUint64(b, uint64(backlog.AgeMs))
 	}
+	if !slices.ContainsFunc(backlogs, func(backlog Backlog) bool { return backlog.GapOffsets > 0 }) {
+		return b
+	}
+	b = binary.BigEndian.AppendUint32(b, uint32(len(backlogs)))
+	for _, backlog := range backlogs {
+		b = binary.BigEndian.AppendUint64(b, uint64(backlog.GapOffsets))
+	}
 	return b
 }
 
@@ -157,7 +164,18 @@ func decodeBacklogs(message []byte, want int) ([]Backlog, error) {
 	}
 	backlogs := make([]Backlog, 0, want)
 	for b := range slices.Chunk(array, backlogBytes) {
-		backlogs = append(backlogs, Backlog{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:]))})
+		backlogs = append(backlogs, Backlog{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:])), 0})
+	}
+	rest := message[4+len(array):]
+	if len(rest) == 0 {
+		return backlogs, nil
+	}
+	gaps, err := elements(rest, 8)
+	if err != nil {
+		return nil, err
+	}
+	for i := range min(want, len(gaps)/8) {
+		backlogs[i].GapOffsets = int64(binary.BigEndian.Uint64(gaps[8*i:]))
 	}
 	return backlogs, nil
 }

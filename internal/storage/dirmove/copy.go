@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/locallog"
@@ -108,7 +109,9 @@ func (v *move) completeCopy(x locallog.Exclusive) error {
 	if err := v.copier.Keep(keep); err != nil { // retention or eviction has taken the others
 		return err
 	}
-	names := []string{layout.RemoteGuardName, layout.RemoteName, checkpoint.MirrorName, checkpoint.LostName}
+	names := []string{
+		layout.RemoteGuardName, layout.RemoteName, checkpoint.MirrorName, checkpoint.LostName, partdir.GapsName,
+	}
 	for _, name := range names {
 		if err := v.copier.Whole(filepath.Join(l.Path(), name)); err != nil {
 			return err

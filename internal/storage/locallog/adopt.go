@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kaas/internal/base/pace"
+	"kaas/internal/base/partdir"
 	"kaas/internal/storage/remote"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -31,6 +32,7 @@ type State struct {
 	Seals    []Seal
 	Remote   *remote.List
 	Mirror   *checkpoint.Mirror
+	Gaps     partdir.Gaps
 
 	Producers *producer.States
 	Epochs    checkpoint.Epochs
@@ -132,6 +134,7 @@ func (l *Log) install(s *State) (old []*segment.Segment) {
 	l.end.Reset(end, s.Synced, s.DirUnsynced)
 	l.commits.Join(s.Dir.Commits)
 	l.setMirror(s.Mirror)
+	l.setGaps(s.Gaps)
 	l.epochsCopy.Store(l.epochs.Clone())
 
 	l.Progress.RecoveryPoint.Store(s.RecoveryPoint)

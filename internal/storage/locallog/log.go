@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kaas/internal/base/partdir"
 	"kaas/internal/storage/commit"
 	"kaas/internal/storage/logend"
 	"kaas/internal/storage/remote"
@@ -56,6 +57,8 @@ type Log struct {
 	// +checklocks:mu
 	epochNoted int32 // epochs has this leader epoch less one; 0: unknown
 	// +checklocks:mu
+	resumeAt int64 // gaps.ResumeAt
+	// +checklocks:mu
 	producers *producer.States
 	// +checklocks:mu
 	rollJitterMs int64
@@ -79,6 +82,7 @@ type Log struct {
 	// These are read without a lock.
 	place      atomic.Pointer[place]             // written with editMu and mu held
 	remote     atomic.Pointer[remote.List]       // likewise
+	gaps       atomic.Pointer[partdir.Gaps]      // likewise; nil: there are none
 	epochsCopy atomic.Pointer[checkpoint.Epochs] // for readers that cannot wait for mu
 
 	// volumeMu is locked before mu by callers that may wait for the volume; see lockNoWait.

@@ -124,7 +124,11 @@ func (a *Append) checkProducers() (*producer.Batch, error) {
 				return nil, err
 			}
 		}
-		if repeated, err := l.producers.Check(v, a.Origin == FromClient); err != nil || repeated != nil {
+		repeated, err := l.producers.Check(v, a.Origin == FromClient)
+		if errors.Is(err, producer.ErrOutOfOrderSequence) && l.producers.FollowsLoss(v, l.resumeAt) {
+			err = nil
+		}
+		if err != nil || repeated != nil {
 			return repeated, err
 		}
 		if a.Verify && v.IsTransactional() {

@@ -98,8 +98,11 @@ again:
 			return segment.Slice{}, err
 		}
 		limit := r.limit(q.Isolation)
-		if q.Offset < l.Start() || q.Offset > limit.Offset && q.Offset > l.End() {
-			return segment.Slice{}, r.outOfRange(q.Offset)
+		if start := l.Start(); q.Offset < start || q.Offset > limit.Offset {
+			if !l.InRange(q.Offset) {
+				return segment.Slice{}, r.outOfRange(q.Offset)
+			}
+			q.Offset = max(q.Offset, start)
 		}
 		if q.Offset >= limit.Offset {
 			return segment.Slice{}, nil
@@ -119,6 +122,9 @@ again:
 		}
 		for i = max(i, 0); i < len(list.All); i++ {
 			g := list.All[i]
+			if i+1 < len(list.All) && q.Offset >= g.EndOffset.Load() {
+				continue // a gap follows it
+			}
 			if !g.Acquire() {
 				continue again // retention or compaction has taken it
 			}

@@ -22,7 +22,11 @@ func (r Reader) ReadWithAborted(q Request,
 		if err != nil || s.Len == 0 {
 			return s, into, err
 		}
-		into, err = r.Aborted(&s, q.Offset, s.VisibleEnd, into)
+		from := q.Offset
+		if from < r.log.Start() { // it may lie in a gap
+			from = r.log.Gaps().Past(from)
+		}
+		into, err = r.Aborted(&s, from, s.VisibleEnd, into)
 		if err == nil {
 			return s, into, nil
 		}

@@ -17,6 +17,9 @@ import (
 // +checklocks:a.log.mu
 func (a *Append) segment() (*segment.Segment, error) {
 	l := a.log
+	if a.opensGap() {
+		return a.openGap()
+	}
 	g := l.segments.active.Load()
 	if !a.toFile && !isLoaded(g) {
 		return nil, ErrWouldBlock
@@ -90,11 +93,17 @@ func (a *Append) rollDue(g *segment.Segment) (bool, error) {
 //
 // +checklocks:l.mu
 func (l *Log) roll(kept *segment.Segment, nowMs int64) (*segment.Segment, error) {
+	return l.rollTo(l.End(), kept, nowMs)
+}
+
+// rollTo is roll for a segment that begins at end, which is the log end or the end of a gap.
+//
+// +checklocks:l.mu
+func (l *Log) rollTo(end int64, kept *segment.Segment, nowMs int64) (*segment.Segment, error) {
 	old := l.segments.active.Load()
 	if old.SizeBytes.Load() == 0 {
 		return old, nil
 	}
-	end := l.End()
 	g := segment.NewActive(l.Env.Segments, l.Path(), end, nowMs)
 	writable, err := old.MemIndex()
 	if err != nil {
@@ -117,7 +126,7 @@ func (l *Log) roll(kept *segment.Segment, nowMs int64) (*segment.Segment, error)
 	l.snapshotTaken(end)
 	l.memory.rollDelayed = false
 	l.segments.add(g)
-	l.end.Rolled()
+	l.end.Rolled(end)
 	l.Env.Janitor.Sealed(l)
 	l.tooManyFiles.Store(l.Env.Segments.OverLimit())
 	return g, nil

@@ -107,10 +107,9 @@ func (e *End) Appended(end mark.Position) { e.end.Store(end) }
 // Rolled moves the end to the start of a new segment, whose name is not durable yet.
 //
 // +checklocks:e.mu
-func (e *End) Rolled() {
+func (e *End) Rolled(base int64) {
 	e.FileCreated()
-	offset := e.Offset()
-	e.end.Store(mark.Position{Offset: offset, Base: offset})
+	e.end.Store(mark.Position{Offset: base, Base: base})
 }
 
 // FileCreated makes the next commit sync the log's directory.

@@ -243,7 +243,7 @@ func TestWatermarksLeaveReplacedSegments(t *testing.T) {
 	defer l.mu.Unlock()
 	end := mark.Position{Offset: 9, Base: 5, At: 4 * recordBytes}
 	l.end.Reset(end, end.Offset, false)
-	l.end.Rolled()
+	l.end.Rolled(l.end.Offset())
 	l.end.Replaced(0, 5)
 	if high := l.end.HighPosition(); high != end {
 		t.Errorf("an earlier segment moved the high watermark to %+v", high)

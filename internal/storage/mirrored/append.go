@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
+	"kaas/internal/base/partdir"
 	"kaas/internal/storage/locallog"
 	"kaas/logstore/recovery"
 	"kaas/logstore/validate"
@@ -103,29 +103,24 @@ func (c rules) measureRun(first batch.View, rest []byte) (size int, info validat
 	}
 }
 
-// fillGap appends batches without records for the offsets [from, to). They get the epoch of the
-// batch behind them, and a timestamp just below its own: segments then roll and expire as they
-// would without them, and no search for the largest timestamp ends at one.
+// fillGap appends a batch without records for the offsets [from, to). It gets the epoch of the
+// batch behind it, and a timestamp just below its own: segments then roll and expire as they
+// would without it, and no search for the largest timestamp ends at one.
 func (c rules) fillGap(from, to int64, next batch.View) error {
 	return c.fill(from, to, next.PartitionLeaderEpoch(), max(next.MaxTimestamp()-1, 0))
 }
 
+// fill makes a gap of the offsets if they are one at the source, or more than a segment can span.
 func (c rules) fill(from, to int64, epoch int32, timestampMs int64) error {
-	if to-from > limits.MirrorGapOffsets {
-		return c.log.Wrap(fmt.Errorf("%w: the source goes on at offset %d, more than %d after %d",
-			validate.ErrInvalidRecord, to, int64(limits.MirrorGapOffsets), from))
+	if from >= to {
+		return nil
 	}
-	for from < to {
-		count := min(to-from, math.MaxInt32) // all that one segment can span
-		filler := batch.View(recovery.EmptyBatch(from, from+count, epoch))
-		filler.SetMaxTimestamp(timestampMs)
-		info := validate.Info{Records: count, MaxTimestamp: timestampMs, AppendTimeMs: -1}
-		if err := c.log.Append(filler, info); err != nil {
-			return err
-		}
-		from += count
+	if to-from > math.MaxInt32 || to-from > 1 && partdir.EndsGap(to) {
+		return c.log.CopyGap(from, to, epoch, timestampMs)
 	}
-	return nil
+	filler := batch.View(recovery.EmptyBatch(from, to, epoch))
+	filler.SetMaxTimestamp(timestampMs)
+	return c.log.Append(filler, validate.Info{Records: to - from, MaxTimestamp: timestampMs, AppendTimeMs: -1})
 }
 
 // fillSkipped moves the log end from end to the offset of skipped.

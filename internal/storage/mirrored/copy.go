@@ -3,6 +3,7 @@ package mirrored
 import (
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/locallog"
@@ -43,7 +44,24 @@ func (c Copy) Follow(sourceCluster string, sourceTopicID [16]byte, sourceEpoch i
 	if err := l.BecomeCopy(file); err != nil {
 		return l.Wrap(err)
 	}
+	if err := c.dropGaps(); err != nil {
+		l.Fail(err) // kaas-mirror is in force, and not written
+		return err
+	}
 	return c.storePhase(file)
+}
+
+// dropGaps is for an empty log that was restored or lost before it became a copy.
+func (c Copy) dropGaps() error {
+	if c.log.Gaps().ResumeAt() == 0 {
+		return nil
+	}
+	edit, err := c.log.BeginEdit()
+	if err != nil {
+		return err
+	}
+	defer edit.End()
+	return edit.StoreGaps(partdir.Gaps{})
 }
 
 // RecordEpoch is the leader epoch that goes with the log end. In a copy that is the last copied

@@ -10,6 +10,21 @@ import (
 	"kaas/logstore/validate"
 )
 
+// PlaceGap comes before Promote if the source may have records that the copy lacks. New records
+// then follow a gap, and get none of their offsets.
+func (c Copy) PlaceGap() error {
+	l := c.log
+	edit, err := l.BeginEdit()
+	if err != nil {
+		return err
+	}
+	defer edit.End()
+	if !l.Mirror().Following() {
+		return nil
+	}
+	return edit.StoreGaps(l.Gaps().Placed(l.Start(), l.End(), l.Env.NowMs()))
+}
+
 // Promote makes a copy writable, for good. It may be repeated after an error or a crash.
 //
 //  1. The copy ends: the file gets the phase promoting, the log end and a higher serving epoch.
@@ -27,6 +42,11 @@ func (c Copy) Promote() error {
 	}
 	if err := l.SyncAll(); err != nil {
 		return err
+	}
+	if l.Gaps().Due { // the copy has lost its end, perhaps with an earlier promotion
+		if err := c.PlaceGap(); err != nil {
+			return err
+		}
 	}
 	openCount := l.OpenCount()
 	open := c.OpenTransactions()

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/storage/locallog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/producer"
@@ -45,6 +44,11 @@ func (l *testLog) Append(run []byte, info validate.Info) error {
 	return nil
 }
 
+func (l *testLog) CopyGap(from, to int64, _ int32, _ int64) error {
+	l.runs = append(l.runs, [2]int64{from, to})
+	return nil
+}
+
 func following() (*testLog, rules) {
 	l := new(testLog)
 	l.file = &checkpoint.Mirror{Phase: checkpoint.MirrorFollowing, ServingEpoch: 5}
@@ -68,7 +72,7 @@ func TestAppendCutsRunsAndFillsGaps(t *testing.T) {
 		"cut short":     {slices.Concat(at(0), at(1)[:30]), [][2]int64{{0, 1}}, nil},
 		"damage":        {slices.Concat(at(0), damaged), [][2]int64{{0, 1}}, validate.ErrCorruptMessage},
 		"overlap":       {slices.Concat(at(0), marker), [][2]int64{{0, 1}}, ErrOverlaps},
-		"huge gap":      {at(limits.MirrorGapOffsets + 1), nil, validate.ErrInvalidRecord},
+		"huge gap":      {at(1 << 50), [][2]int64{{0, 1 << 50}, {1 << 50, 1<<50 + 1}}, nil},
 	} {
 		l, mirror := following()
 		if err := mirror.Append(0, c.records); !errors.Is(err, c.err) || !slices.Equal(l.runs, c.runs) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/locallog"
@@ -56,7 +57,7 @@ func (o *Opener) createFiles(l *locallog.Log, first *segment.Segment) error {
 }
 
 // Recreate replaces a directory that the log directory lists and no longer holds. The new log is
-// empty, and continues after the last offset that is known to have been acknowledged.
+// empty, ends at the last offset that is known to have been acknowledged, and goes on behind a gap.
 func (o *Opener) Recreate(l *locallog.Log, was volume.Listed) error {
 	if err := o.NoteLost(l, l.TopicID, was.LogStart, was.EndOffset); err != nil {
 		return err
@@ -96,6 +97,9 @@ func (o *Opener) openEmpty(l *locallog.Log, was volume.Listed) error {
 	}
 	// From 0, because the notes of earlier losses have gone with the directory.
 	if err := checkpoint.NoteLost(fsys, dir, 0, t.LogStart); err != nil {
+		return err
+	}
+	if err := partdir.NoteGap(fsys, dir, l.Topic); err != nil {
 		return err
 	}
 	first := layout.SegmentFile(dir, was.EndOffset, layout.LogSuffix)

@@ -86,7 +86,8 @@ func (l *archivedList) prefix(segments []*segment.Segment,
 	n := 0
 	for ; n < min(len(all), len(segments)) && segments[n].EndOffset.Load() <= limit; n++ {
 		a, g := &all[n], segments[n]
-		if a.BaseOffset != g.BaseOffset || a.EndOffset != g.EndOffset.Load() ||
+		// A recovery may take the next segment's base offset for the end, also across a gap.
+		if a.BaseOffset != g.BaseOffset || a.EndOffset > g.EndOffset.Load() ||
 			a.SizeBytes != g.SizeBytes.Load() {
 			return all[:n], a.BaseOffset == g.BaseOffset
 		}

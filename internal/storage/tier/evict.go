@@ -22,6 +22,8 @@ func (e *Evictor) evict(edit locallog.Edit, segments []*segment.Segment,
 	var entries []remotelog.Segment
 	var allAborted []index.AbortedTxn
 	var refused error
+	local := l.Segments().All
+	count, abortedCount := 0, 0
 	for i, g := range segments {
 		entry, aborted, err := entryFor(l, g, archived[i])
 		if err != nil {
@@ -30,7 +32,12 @@ func (e *Evictor) evict(edit locallog.Edit, segments []*segment.Segment,
 		}
 		entries = append(entries, entry)
 		allAborted = append(allAborted, aborted...)
+		// The remote segments end where the local ones begin, so the one before a gap waits for the next.
+		if entry.EndOffset == local[i+1].BaseOffset {
+			count, abortedCount = len(entries), len(allAborted)
+		}
 	}
+	entries, allAborted = entries[:count], allAborted[:abortedCount]
 	if len(entries) == 0 {
 		return refused
 	}
@@ -67,7 +74,7 @@ func entryFor(l *locallog.Log, g *segment.Segment,
 	if err != nil {
 		return archived, nil, err
 	}
-	if sum != archived.LastHeaderSum {
+	if sum != archived.LastHeaderSum || l.Gaps().Past(archived.EndOffset) < g.EndOffset.Load() {
 		return archived, nil, errDiffers(g)
 	}
 	archived.ModifiedMs = l.Reader().LastAppendMs(g)

@@ -132,14 +132,17 @@ func (s *Session) addLag(ctx context.Context, g *groupDescription) error {
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(owners)) {
-		ends, err := s.listOffsets(ctx, s.admin.ListEndOffsets, topic)
+		found, err := s.listPlaces(ctx, s.admin.ListEndOffsets, topic)
 		if !errors.Is(err, kerr.UnknownTopicOrPartition) { // offsets may outlive their topic for a moment
 			failed.add(err)
 		}
+		ends := found.ofOneTopic()
+		gaps, err := s.gapsOf(ctx, found)
+		failed.add(err)
 		for _, partition := range slices.Sorted(maps.Keys(owners[topic])) {
 			p := groupPartition{topic, partition, committed[topic].at(partition), ends.at(partition), nil, owners[topic][partition], nil}
 			if p.Offset != nil && p.EndOffset != nil {
-				p.Lag = new(lagAt(*p.Offset, *p.EndOffset, shareLag[topic].at(partition)))
+				p.Lag = new(lagAt(*p.Offset, *p.EndOffset, gaps[topicPartition{topic, partition}], shareLag[topic].at(partition)))
 				g.Lag += *p.Lag
 			}
 			g.Partitions = append(g.Partitions, p)

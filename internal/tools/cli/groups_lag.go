@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/base/partdir"
 )
 
 // listedGroup has no lag if a part of it is not known.
@@ -17,8 +19,8 @@ type listedGroup struct {
 }
 
 // lagAt is a partition's lag. A share group's is reported by the broker.
-func lagAt(offset, end int64, reported *int64) int64 {
-	return *cmp.Or(reported, new(max(end-offset, 0)))
+func lagAt(offset, end int64, gaps partdir.Gaps, reported *int64) int64 {
+	return *cmp.Or(reported, new(max(end-offset-gaps.Count(offset, end), 0)))
 }
 
 // addLags needs a few requests for all consumer groups together, and one for each share group.
@@ -33,13 +35,17 @@ func (s *Session) addLags(ctx context.Context, groups []listedGroup) error {
 	}
 	ends, err := s.endsOf(ctx, slices.Collect(maps.Keys(topics)))
 	failed.add(err)
+	gaps, err := s.gapsOf(ctx, ends)
+	failed.add(err)
 	for i, g := range groups {
 		byTopic, known := committed[g.Name]
 		var sum int64
 		for topic, partitions := range byTopic {
 			for partition, offset := range partitions {
-				end, listed := ends[topicPartition{topic, partition}]
-				sum, known = sum+lagAt(offset, end, reported[g.Name][topic].at(partition)), known && listed
+				at := topicPartition{topic, partition}
+				end, listed := ends[at]
+				sum += lagAt(offset, end, gaps[at], reported[g.Name][topic].at(partition))
+				known = known && listed
 			}
 		}
 		if known {

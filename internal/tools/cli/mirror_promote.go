@@ -22,7 +22,7 @@ const mirrorPollInterval = 250 * time.Millisecond
 type mirrorCluster interface {
 	observeMirror(ctx context.Context, topics []string) (*mirrorView, error)
 	// setPromoted returns the errors by topic.
-	setPromoted(ctx context.Context, broker kmsg.Requestor, topics []string, validateOnly bool) map[string]error
+	setPromoted(ctx context.Context, broker kmsg.Requestor, topics []string, planned, validateOnly bool) map[string]error
 }
 
 // promotion is one run of kaas mirror promote.
@@ -51,7 +51,7 @@ func (p *promotion) run(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	refused := p.cluster.setPromoted(ctx, before.responsive, undecidedTopics(before), false)
+	refused := p.cluster.setPromoted(ctx, before.responsive, undecidedTopics(before), !p.force, false)
 	status := before.status()
 	var accepted []string
 	for _, t := range status.Topics {
@@ -80,7 +80,7 @@ func (p *promotion) prepare(ctx context.Context) (*mirrorView, error) {
 	}
 	// A missing ACL or a policy must not promote some of the topics and leave the others.
 	undecided := undecidedTopics(view)
-	refused := p.cluster.setPromoted(ctx, view.responsive, undecided, true)
+	refused := p.cluster.setPromoted(ctx, view.responsive, undecided, !p.force, true)
 	var failed failures
 	for _, name := range undecided {
 		failed.add(refused[name])
@@ -219,9 +219,12 @@ func joinFirst(texts []string) string {
 	return all.err().Error()
 }
 
-func (*Session) setPromoted(ctx context.Context, broker kmsg.Requestor, topics []string, validateOnly bool) map[string]error {
+func (*Session) setPromoted(ctx context.Context, broker kmsg.Requestor, topics []string, planned, validateOnly bool) map[string]error {
 	results := map[string]error{}
 	change := []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config.MirrorStateKey, Value: new(config.MirrorPromoted)}}
+	if planned {
+		change = append(change, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: config.MirrorPlannedKey, Value: new("true")})
+	}
 	for names := range slices.Chunk(topics, mirrorTopicsPerRequest) {
 		request := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly}
 		for _, name := range names {

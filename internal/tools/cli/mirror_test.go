@@ -45,7 +45,7 @@ func (f *fakeMirror) observeMirror(context.Context, []string) (*mirrorView, erro
 	}, nil
 }
 
-func (f *fakeMirror) setPromoted(_ context.Context, _ kmsg.Requestor, topics []string, validateOnly bool) map[string]error {
+func (f *fakeMirror) setPromoted(_ context.Context, _ kmsg.Requestor, topics []string, _, validateOnly bool) map[string]error {
 	if len(topics) > 0 && !validateOnly && f.refusal == nil {
 		f.setAfter = time.Since(f.began)
 	}

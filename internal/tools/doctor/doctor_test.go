@@ -42,7 +42,7 @@ func openStore(t *testing.T, dir string, journalBytes int64) (*logstore.Store, *
 
 func appendBatch(t *testing.T, p *logstore.Partition, b []byte, origin logstore.Origin) {
 	t.Helper()
-	r, err := p.Append(b, logstore.AppendOptions{Origin: origin})
+	r, err := p.Append(b, logstore.AppendOptions{LeaderEpoch: p.LeaderEpoch(), Origin: origin})
 	testutil.Must(t, err)
 	done := make(chan error, 1)
 	p.WhenCommitted(&logstore.Waiter{Offset: r.LastOffset + 1, Done: func(_ *logstore.Waiter, err error) { done <- err }})

@@ -70,7 +70,10 @@ func TestLostJournalIsAFault(t *testing.T) {
 		if left, err := filepath.Glob(filepath.Join(accepted, "*.journal")); len(left) > 0 || err != nil {
 			t.Errorf("a start would report the rest of the journal as damaged: %v, %v", left, err)
 		}
-		s, _ := openStore(t, accepted, 1<<20)
+		s, p := openStore(t, accepted, 1<<20)
+		if !p.InRange(p.LogEndOffset()+1<<32) || p.LeaderEpoch() == 0 {
+			t.Errorf("the log goes on in epoch %d with the gaps %+v", p.LeaderEpoch(), p.Gaps())
+		}
 		testutil.Must(t, s.Close(t.Context()))
 
 		// A repair of a partition removes the journal, so it is the last to know.

@@ -140,6 +140,11 @@ func (c *partitionCheck) checkSmallFiles() {
 	removable(checkpoint.EpochsName, new(checkpoint.Epochs).Load(c.fs, c.path))
 	removable(layout.LogStartName, c.plan.LogStartErr)
 	removable(layout.HandoverName, c.plan.HandoverErr)
+	if err := c.plan.GapsErr; err != nil {
+		c.failed(kindCheckpoint, filepath.Join(c.path, partdir.GapsName), remedyRebuild, err, func() error {
+			return c.plan.Gaps.Write(c.keepers[c.dir.root], c.path)
+		})
+	}
 	if err := c.plan.MirrorErr; err != nil {
 		const remedy = "No repair can tell whether the partition was promoted."
 		c.failed(kindCheckpoint, filepath.Join(c.path, checkpoint.MirrorName), remedy, err, nil)
@@ -174,8 +179,10 @@ func (c *partitionCheck) checkStart() {
 		c.plan.StartKnown = true // retention leaves a segment
 	}
 	if start := c.plan.MissingFrom(first); start < first && (!c.dir.inUse || len(c.segments) == 0) {
-		c.add(Fault, kindGap, c.path, remedyRecords, "the segments with the offsets %d to %d are missing", start, first-1).Offset = start
-		c.lacks.add(&lack{kind: missingBytes, from: start, to: first})
+		for _, r := range c.plan.Gaps.Outside(start, first) {
+			c.add(Fault, kindGap, c.path, remedyRecords, "the segments with the offsets %d to %d are missing", r.From, r.To-1).Offset = r.From
+			c.lacks.add(&lack{kind: missingBytes, from: r.From, to: r.To})
+		}
 	}
 	c.txns.open = map[int64]*transaction{}
 }

@@ -17,6 +17,7 @@ import (
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/logscan"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
@@ -101,7 +102,7 @@ func (r *run) repair(s *survey, report *Report) (err error) {
 			report.Repaired = append(report.Repaired, f)
 		} else if f.Severity == Fault && !remaining[f.key()] {
 			report.Warnings = append(report.Warnings, f.place()+": "+f.Message+
-				"; the journal was given up, so the newest acknowledged records may be lost, and their offsets used again")
+				"; the journal was given up, so the newest acknowledged records may be lost")
 		}
 	}
 	report.Findings = after.Findings
@@ -174,6 +175,9 @@ func (r *run) repairDir(d *logDir, s *survey, report *Report) error {
 	if len(todo) == 0 && d.journalLoss == nil {
 		return nil
 	}
+	if err := r.noteGaps(d); err != nil {
+		return err
+	}
 	if err := r.removeForeignJournal(d); err != nil {
 		return err
 	}
@@ -195,6 +199,29 @@ func (r *run) repairDir(d *logDir, s *survey, report *Report) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// noteGaps comes before a journal is given up that is lost or damaged. It may have had the newest
+// records of any partition in its directory.
+func (r *run) noteGaps(d *logDir) error {
+	if d.journalLoss == nil {
+		if d.state.Journal == nil {
+			return nil
+		}
+		damaged, _, err := journal.FindUnreachable(r.fs, d.path)
+		if damaged == "" || err != nil {
+			return err
+		}
+	}
+	for _, p := range d.partitions {
+		if !p.inPlace {
+			continue
+		}
+		if err := partdir.NoteGap(r.keepers[d.root], p.path, p.key.Topic); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // removeForeignJournal removes the halves that belong to another journal, so that none of their

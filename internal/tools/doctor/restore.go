@@ -13,6 +13,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -76,6 +77,14 @@ func (r *run) planRestore(s *survey, report *Report) error {
 				return err
 			}
 		}
+		if gaps := r.backup.Log(r.ctx, p.topicID, p.key.Partition).Gaps; len(gaps.Ranges) > 0 {
+			if err := gaps.Write(fsys, p.path); err != nil {
+				return err
+			}
+		}
+		if err := partdir.NoteGap(fsys, p.path, p.key.Topic); err != nil {
+			return err
+		}
 		if err := checkpoint.WritePartitionMetadata(fsys, p.path, p.topicID); err != nil {
 			return err
 		}
@@ -102,8 +111,9 @@ func (c *partitionCheck) restore(fsys vfs.FS, report *Report) (shortfalls []stri
 	log := c.backup.Log(c.ctx, c.topicID, c.key.Partition)
 	if n := len(log.Segments); len(c.segments) == 0 && n > 0 && c.plan.RemoteLost() == nil { // perhaps nothing else says where the log ended
 		c.lacks = lacks{}
-		if start, end := max(c.plan.LogStart, c.plan.Remote.EndOffset), max(c.plan.Acknowledged, log.Segments[n-1].NextOffset); start < end {
-			c.lacks.add(&lack{kind: missingBytes, from: start, to: end})
+		start, end := max(c.plan.LogStart, c.plan.Remote.EndOffset), max(c.plan.Acknowledged, log.Segments[n-1].NextOffset)
+		for _, r := range c.plan.Gaps.Outside(start, end) {
+			c.lacks.add(&lack{kind: missingBytes, from: r.From, to: r.To})
 		}
 	}
 	// A segment that gets the batches of a .damaged file has its turn after that.

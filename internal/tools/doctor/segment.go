@@ -163,14 +163,18 @@ func (c *partitionCheck) expectedEnd(g *segmentCheck) int64 {
 func (c *partitionCheck) damaged(g *segmentCheck, d logscan.Damage) {
 	if d.ToOffset < 0 {
 		// A crash leaves zeros or an unfinished write after the acknowledged records.
-		complete := g.Next == d.FromOffset && d.Zeros || c.plan.Acknowledged <= d.FromOffset && g.Next != d.FromOffset
+		atNext := g.Next == d.FromOffset || c.plan.Gaps.Past(d.FromOffset) == g.Next && d.Zeros
+		complete := atNext && d.Zeros || c.plan.Acknowledged <= d.FromOffset && !atNext
 		if complete && g.source == "" && (d.Zeros || c.stop == nil) {
 			if !d.Zeros && !c.dir.inUse {
 				c.addInSegment(g, Note, "", d.Position, d.FromOffset, fmt.Sprintf("%d bytes of an unfinished write, which the next start removes", d.SizeBytes))
 			}
 			return
 		}
-		d.ToOffset = min(max(c.expectedEnd(g), d.FromOffset), g.Base+math.MaxInt32)
+		d.ToOffset = d.FromOffset
+		if parts := c.plan.Gaps.Outside(d.FromOffset, c.expectedEnd(g)); len(parts) > 0 && parts[0].From == d.FromOffset {
+			d.ToOffset = min(parts[0].To, g.Base+math.MaxInt32)
+		}
 		// Recovery fills the place of a missing segment, with the help of its remaining files.
 		if i := slices.IndexFunc(c.plan.Orphans, func(b int64) bool { return b > d.FromOffset && b < d.ToOffset }); i >= 0 && g.source == "" {
 			d.ToOffset = c.plan.Orphans[i]
@@ -191,13 +195,15 @@ func (c *partitionCheck) damaged(g *segmentCheck, d logscan.Damage) {
 // checkEnd reports offsets that are missing after a segment.
 func (c *partitionCheck) checkEnd(g *segmentCheck) (gap bool) {
 	want := c.expectedEnd(g)
-	if g.end >= want || c.plan.MayEndEarly(g.Base, g.Next) {
+	if c.plan.Gaps.Past(g.end) >= want || c.plan.MayEndEarly(g.Base, g.Next) {
 		return false
 	}
 	clear(c.txns.open) // recovery decides about them
 	if g.end < c.plan.Acknowledged || g.Next < 0 {
-		c.add(Fault, kindGap, g.File, remedyRecords, "the offsets %d to %d are missing after the end of this segment", g.end, want-1).at(g.sizeBytes, g.end)
-		c.lacks.add(&lack{kind: missingBytes, from: g.end, to: want, segment: g, position: g.sizeBytes})
+		for _, r := range c.plan.Gaps.Outside(g.end, want) {
+			c.add(Fault, kindGap, g.File, remedyRecords, "the offsets %d to %d are missing after the end of this segment", r.From, r.To-1).at(g.sizeBytes, r.From)
+			c.lacks.add(&lack{kind: missingBytes, from: r.From, to: r.To, segment: g, position: g.sizeBytes})
+		}
 	} else if !c.dir.inUse {
 		c.add(Note, kindGap, g.File, "", "a crash has interrupted a roll; nothing shows that the offsets from %d on were acknowledged, so the next start sets them aside", g.end).at(g.sizeBytes, g.end)
 	}

@@ -1,0 +1,220 @@
+package partdir
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"kaas/internal/base/limits"
+	"kaas/internal/base/vfs"
+	"kaas/logstore/checkpoint"
+)
+
+// A log that has lost its end does not know which offsets it had given out. So that none of them
+// names a second record, it goes on behind a gap:
+//
+//  1. Whoever finds or causes the loss calls NoteGap.
+//  2. The next recovery places the gap, from the log end to an offset that it takes from the clock,
+//     and raises the leader epoch. The log end stays, so an idle partition shows no lag.
+//  3. The first append of records begins a segment at the end of the gap.
+//
+// docs/dev/formats/gaps.md has the format.
+
+// GapsName is the file of a partition that has gaps.
+const GapsName = "kaas-gaps"
+
+// GapsTag is the tagged field with which a partition of a ListOffsets request asks for that file, and
+// in which the response has it.
+const GapsTag = 0x6b62
+
+const (
+	// gapOffsetsPerMs is how fast the ends of gaps advance. A partition that takes fewer records,
+	// on average since its last gap, stays below the next one. Offsets reach 2^53, from where
+	// JavaScript cannot tell them apart, in 2089.
+	gapOffsetsPerMs = 1 << 12
+	// The ends of gaps lie between these two, whatever the clock says.
+	firstGapEnd = 1 << 48
+	lastGapEnd  = 1<<53 - 1<<48
+	// blindGapOffsets is the least size of a gap in a log that is ahead of the clock.
+	blindGapOffsets = 1 << 40
+)
+
+var gapClockStartMs = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+
+// Gaps is the content of kaas-gaps. Its methods do not change it.
+type Gaps struct {
+	// Due says that a gap has yet to be placed.
+	Due bool
+	// LeaderEpoch is the least epoch of the log.
+	LeaderEpoch int32
+	// Ranges ascend, and are the offsets that need not be in any segment. Only transaction markers
+	// and a batch without records can be at the start of one.
+	Ranges []Range
+}
+
+// MayFollowGap reports whether an offset is large enough to lie behind the gap of a loss.
+func MayFollowGap(offset int64) bool { return offset >= firstGapEnd }
+
+// EndsGap reports whether a gap may end at an offset. It lets a mirror tell one from compaction.
+func EndsGap(offset int64) bool { return MayFollowGap(offset) && offset%gapOffsetsPerMs == 0 }
+
+// gapEnd goes by the clock, so that it is also above what any other copy of the log has reached,
+// such as an earlier restore of the same backup.
+func gapEnd(logEnd, nowMs int64) int64 {
+	byClock := max(min(nowMs-gapClockStartMs, lastGapEnd/gapOffsetsPerMs), 0) * gapOffsetsPerMs
+	if byClock > max(logEnd, firstGapEnd) && byClock < lastGapEnd {
+		return byClock
+	}
+	above := max(logEnd, firstGapEnd) / gapOffsetsPerMs * gapOffsetsPerMs
+	return above + blindGapOffsets + max(nowMs, 0)%(blindGapOffsets/gapOffsetsPerMs)*gapOffsetsPerMs
+}
+
+// Placed returns the gaps with one that begins at the log end and exceeds any loss.
+func (g Gaps) Placed(logStart, logEnd, nowMs int64) Gaps {
+	g.Due = false
+	return g.With(logStart, logEnd, max(gapEnd(logEnd, nowMs), g.ResumeAt()))
+}
+
+// With returns the gaps with one from the log end to an offset. It replaces a gap that the log has
+// not passed, and leaves out those that no consumer can be in any more.
+func (g Gaps) With(logStart, logEnd, to int64) Gaps {
+	added := Range{From: logEnd, To: to}
+	var kept []Range
+	for _, r := range g.Ranges {
+		if r.To > logEnd {
+			added.From = min(added.From, r.From)
+		} else if r.To >= logStart {
+			kept = append(kept, r)
+		}
+	}
+	g.Ranges = append(kept, added)
+	return g
+}
+
+// Including returns the gaps with offsets in the middle of the log that no segment has.
+func (g Gaps) Including(from, to int64) Gaps {
+	at, _ := slices.BinarySearchFunc(g.Ranges, from, func(r Range, from int64) int {
+		return cmp.Compare(r.From, from)
+	})
+	g.Ranges = slices.Insert(slices.Clone(g.Ranges), at, Range{From: from, To: to})
+	return g
+}
+
+// ResumeAt is the end of the last gap, or 0. No new record gets a lower offset.
+func (g Gaps) ResumeAt() int64 {
+	if n := len(g.Ranges); n > 0 {
+		return g.Ranges[n-1].To
+	}
+	return 0
+}
+
+// Past returns the first offset from this one on that is in no gap.
+func (g Gaps) Past(offset int64) int64 {
+	for _, r := range g.Ranges {
+		if r.From <= offset && offset < r.To {
+			offset = r.To
+		}
+	}
+	return offset
+}
+
+// Before returns the offset that the segments before next must reach. That is next itself, unless
+// a gap ends there.
+func (g Gaps) Before(next int64) int64 {
+	for _, r := range g.Ranges {
+		if r.From < next && next <= r.To {
+			return r.From
+		}
+	}
+	return next
+}
+
+// Outside returns the parts of the offsets [from, to) that are in no gap.
+func (g Gaps) Outside(from, to int64) (parts []Range) {
+	for _, r := range g.Ranges {
+		if end := min(r.From, to); from < end {
+			parts = append(parts, Range{From: from, To: end})
+		}
+		from = max(from, r.To)
+	}
+	if from < to {
+		parts = append(parts, Range{From: from, To: to})
+	}
+	return parts
+}
+
+// Count returns how many of the offsets [from, to) are in gaps.
+func (g Gaps) Count(from, to int64) (count int64) {
+	for _, r := range g.Ranges {
+		count += max(min(r.To, to)-max(r.From, from), 0)
+	}
+	return count
+}
+
+// Encode returns the contents of the file.
+func (g Gaps) Encode() []byte {
+	numbers := []int64{0, int64(g.LeaderEpoch)}
+	if g.Due {
+		numbers[0] = 1
+	}
+	for _, r := range g.Ranges {
+		numbers = append(numbers, r.From, r.To)
+	}
+	return encodeNumbers(numbers...)
+}
+
+// DecodeGaps reads what Encode has returned. A damaged file may have announced a gap, so one is due.
+func DecodeGaps(content []byte) (Gaps, error) {
+	n, err := decodeNumbers(GapsName, content, 2)
+	if err != nil {
+		return Gaps{Due: true}, err
+	}
+	g := Gaps{Due: n[0] != 0, LeaderEpoch: int32(n[1])}
+	for rest := n[2:]; len(rest) >= 2; rest = rest[2:] {
+		g.Ranges = append(g.Ranges, Range{From: rest[0], To: rest[1]})
+	}
+	return g, nil
+}
+
+// ReadGaps is DecodeGaps for the file of a partition's directory. Without one there are no gaps.
+func ReadGaps(fsys vfs.FS, dir string) (Gaps, error) {
+	content, err := vfs.ReadFile(fsys, filepath.Join(dir, GapsName), limits.StoreFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Gaps{}, nil
+	}
+	if err != nil {
+		return Gaps{}, err
+	}
+	return DecodeGaps(content)
+}
+
+// Write durably replaces the file of a partition's directory.
+func (g Gaps) Write(fsys vfs.FS, dir string) error {
+	if err := vfs.WriteFileAtomic(fsys, filepath.Join(dir, GapsName), dir, g.Encode()); err != nil {
+		return fmt.Errorf("cannot write %s, which keeps lost offsets from being used again: %w",
+			GapsName, err)
+	}
+	return nil
+}
+
+// NoteGap durably makes the next recovery of a partition's directory place a gap. Call it before
+// the evidence of the loss is gone.
+//
+// The coordinators' logs get none, because no client keeps a position in them.
+func NoteGap(fsys vfs.FS, dir, topic string) error {
+	if slices.Contains(coordinatorTopics, topic) {
+		return nil
+	}
+	g, err := ReadGaps(fsys, dir)
+	if err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
+		return err
+	}
+	g.Due = true
+	return g.Write(fsys, dir)
+}
+
+var coordinatorTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
