@@ -228,6 +228,8 @@ func TestEtcdRestoredFromASnapshot(t *testing.T) {
 	d := c.deploy(sessionSetting(patience))
 	d.createTopic("recreated", loadPartitions)
 	d.createTopic("grown", 1)
+	d.apply(topicManifest("longer", 1))
+	longer := d.awaitTopic("longer", 1)
 	d.awaitTopic(meta.TransactionStateTopic, 3)
 	snapshot := filepath.Join(t.TempDir(), "etcd")
 	must(t, c.SnapshotEtcd(snapshot))
@@ -235,6 +237,8 @@ func TestEtcdRestoredFromASnapshot(t *testing.T) {
 	_, err := d.admin.DeleteTopic(d.context(), "recreated")
 	must(t, err)
 	d.apply(topicManifest("grown", loadPartitions))
+	d.kubectl("patch", "kafkatopic", "longer", "--type=merge", "-p", `{"spec":{"config":{"retention.ms":`+retention+`}}}`)
+	d.await("the retention is raised", func() error { return expect("retention.ms", d.retentionOf("longer"), retention) })
 	loads := []*load{d.filledTopic("recreated"), d.filledTopic("newer"), d.newLoad("grown")}
 	loads[2].start()
 	loads[2].stop()
@@ -250,6 +254,13 @@ func TestEtcdRestoredFromASnapshot(t *testing.T) {
 			return expect("the count", fmt.Sprint(d.get("kafkatopics", l.topic).part("status")["partitionCount"]), fmt.Sprint(loadPartitions))
 		})
 		l.verify()
+	}
+	d.awaitReady("longer", longer, "Reconciled")
+	for _, topic := range []string{"longer", "newer"} {
+		d.await(topic+" has kept its retention", func() error {
+			config := object(d.get("kafkatopics", topic).part("status")).part("config")
+			return expect("retention.ms", config["retention.ms"], any(retention))
+		})
 	}
 	d.checkTrashIsEmpty()
 }

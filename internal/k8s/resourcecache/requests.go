@@ -47,9 +47,12 @@ func newRequest(claim *meta.KafkaTopic, data topicData) *request {
 		return nil
 	}
 	metadata := map[string]any{"resourceVersion": claim.Metadata.ResourceVersion}
-	patch := map[string]any{"metadata": metadata}
+	patch, spec := map[string]any{"metadata": metadata}, map[string]any{}
 	if !asksFor(claim, data.id) && claim.Status.TopicID != data.id {
 		metadata["annotations"] = map[string]string{meta.TopicIDAnnotation: data.id.String()}
+		if config := absentCleanup(claim, data.config); len(config) > 0 {
+			spec["config"] = config
+		}
 	}
 	count := claim.Status.PartitionCount
 	if claim.Spec.Partitions != nil {
@@ -62,7 +65,10 @@ func newRequest(claim *meta.KafkaTopic, data topicData) *request {
 		return &request{resource: claim, delete: true}
 	}
 	if 0 < count && count < data.partitions || mustMatch && count != data.partitions {
-		patch["spec"] = map[string]any{"partitions": data.partitions}
+		spec["partitions"] = data.partitions
+	}
+	if len(spec) > 0 {
+		patch["spec"] = spec
 	}
 	if len(patch) == 1 && len(metadata) == 1 {
 		return nil

@@ -42,10 +42,12 @@ type topicState struct {
 type topicData struct {
 	id         meta.UUID
 	partitions int32
+	// config is what was in force, or nil if that is not known.
+	config map[string]string
 }
 
 func dataOf(topic *meta.KafkaTopic) topicData {
-	return topicData{topic.Status.TopicID, topic.Status.PartitionCount}
+	return topicData{topic.Status.TopicID, topic.Status.PartitionCount, topic.Status.Config}
 }
 
 func topicKey(name string) key { return key{Kind: meta.KindTopic, Name: name} }
@@ -80,12 +82,12 @@ func (c *Cache) loadTopics() {
 	}
 	claimed := map[string]bool{}
 	for _, p := range c.options.Volume.Partitions() {
-		data := topicData{p.TopicID, p.Index + 1}
+		data := topicData{id: p.TopicID, partitions: p.Index + 1}
 		if topic := c.cached(p.Topic); topic != nil && data.id == topic.Status.TopicID {
 			claimed[p.Topic] = true
 		} else if !p.TopicID.IsZero() && !t.departed[p.TopicID] {
 			if first, ok := t.unclaimed[p.Topic]; ok {
-				data = topicData{first.id, max(first.partitions, data.partitions)}
+				data = topicData{id: first.id, partitions: max(first.partitions, data.partitions)}
 			}
 			t.unclaimed[p.Topic] = data
 		}
@@ -291,6 +293,9 @@ func (c *Cache) decide(d *decisions, name string) (held string, wanted *request)
 		wanted = recreateRequest(c.topics.replaced[name])
 	case claim == nil:
 	case cached != nil:
+		if wanted = rolledBackCleanup(cached, claim); wanted != nil {
+			return "Kubernetes has gone back to an older resource; it gets the retention that was in force", wanted
+		}
 		c.update(d, cached, claim)
 		if claim.Status.PartitionCount < cached.Status.PartitionCount {
 			wanted = newRequest(claim, dataOf(cached))
