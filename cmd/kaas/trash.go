@@ -31,7 +31,8 @@ func trashCommand() *cobra.Command {
 		Use:   "trash",
 		Short: "List, restore or purge topics whose manifests were removed",
 		Long: `A topic whose manifest is removed stays in the trash, with its records and committed
-offsets, for topic.trash.retention.ms (24 hours by default).
+offsets, for topic.trash.retention.ms (24 hours by default). On a standalone broker, putting
+the manifest back restores it too.
 
 Run these commands on the broker's machine or, with kubectl exec, in its pod. They read
 log.dirs from --config, KAFKA_ environment variables and --override; the default is

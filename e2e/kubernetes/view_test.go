@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"kaas/internal/testkit/harness"
 )
 
 // noRetention makes a topic expire as soon as it may.
@@ -62,6 +64,8 @@ func TestChangedLabelDeletesNothing(t *testing.T) {
 func TestChangedLabelOfABrokerConfigPausesCleanup(t *testing.T) {
 	t.Parallel()
 	d := sharedControlPlane(t).deploy(noRetention)
+	d.first.HTTPAddress = harness.FreeAddress(t) // for the metrics
+	d.crashBroker()
 	_, err := d.admin.AlterBrokerConfigs(d.context(), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("-1")}})
 	must(t, err)
 	d.createTopic("orders", 1)

@@ -240,4 +240,12 @@ func TestTrashKeepsRemoteSegments(t *testing.T) {
 	b.start().run("trash", "restore", "orders", "--config", b.ConfigFile())
 	testutil.Await(t, "the topic is back", func() bool { return !inTrash() })
 	b.read("orders", 0, 4)
+
+	// The manifest comes back without its status, and from a commit before tiering.
+	manifest := filepath.Join(b.LogDir, "resources", "kafkatopic-orders.yaml")
+	must(t, os.Remove(manifest))
+	eventually(t, "the topic is in the trash again", inTrash)
+	must(t, os.WriteFile(manifest, []byte("{apiVersion: kaas.io/v1alpha1, kind: KafkaTopic, metadata: {name: orders}}\n"), 0o644))
+	testutil.Await(t, "the topic is back again", func() bool { return !inTrash() })
+	b.read("orders", 0, 4)
 }

@@ -86,6 +86,29 @@ func TestEntriesThatCanAndCannotBeRead(t *testing.T) {
 	}
 }
 
+// The literal has the marks of format version 1.
+func TestMarksAreReadAndWrittenWithTheOffsets(t *testing.T) {
+	logs, id := newLogs(t), meta.UUID{1}
+	bin := Open(logs, obs.Discard())
+	if err := bin.Put(ordersEntry()); err != nil || bin.Returning("orders") == nil {
+		t.Fatalf("the entry does not return: %v", err)
+	}
+	bin.Declare("orders")
+	bin.Supersede(func(string) meta.UUID { return meta.UUID{2} })
+	if err := bin.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	text, err := vfs.ReadFile(logs.fs, bin.dir.file(id, entrySuffix), limits.TrashEntryBytes)
+	if err != nil || !strings.Contains(string(text), `"declared":true,"superseded":true`) {
+		t.Errorf("the file has %s, %v", text, err)
+	}
+	bin = Open(logs, obs.Discard())
+	got, err := bin.Offsets(id)
+	if err != nil || !reflect.DeepEqual(got, offsets) || !bin.Get(id).Item().Keep || bin.Returning("orders") != nil {
+		t.Errorf("entry %+v, offsets %+v, %v", bin.Get(id), got, err)
+	}
+}
+
 func TestRestoreAndPurgeExcludeEachOther(t *testing.T) {
 	logs, id := newLogs(t), meta.UUID{1}
 	bin := Open(logs, obs.Discard())

@@ -103,7 +103,7 @@ func TestEstimateOfAKnownVolumeInBoundedTimeAndSpace(t *testing.T) {
 		mustSay(t, r, "bandwidth 50 MB/s", "operations 999 durable", "small file syncs 999 a second",
 			"without the network 2 ms", "many in flight 50 MB/s", "10 active partitions 25 MB/s",
 			"1000 active partitions 14 to 18 MB/s", "Burst credit", "verdict: suitable")
-		// The trash needs 200 MiB, and half of the rest may be used.
+		// 200 MiB stay free, and half of the rest may be used.
 		if took, peak := time.Since(began), v.peakBytes.Load(); took > 12*time.Second || peak > 20<<20 {
 			t.Errorf("it took %v and %d bytes", took, peak)
 		}
@@ -111,7 +111,7 @@ func TestEstimateOfAKnownVolumeInBoundedTimeAndSpace(t *testing.T) {
 	})
 }
 
-func TestLoadTestLeavesTheSpaceOfTheTrash(t *testing.T) {
+func TestLoadTestLeavesSpaceForTheBroker(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := run(t.Context(), simulate(220<<20), t.TempDir(), Options{Duration: time.Second, Force: true}, time.Minute)
