@@ -80,7 +80,7 @@ type Cache struct {
 	cpu      semaphore
 	reloads  semaphore
 	confirms semaphore
-	// kept has the locator of the damaged object that the log has named, by remotelog.Log.
+	// kept has the damaged part of the object that the log has named, by remotelog.Log.
 	kept sync.Map
 
 	mu sync.Mutex

@@ -2,7 +2,9 @@ package tiering
 
 import (
 	"context"
+	"io"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"kaas/internal/archive/bucket"
@@ -18,10 +20,21 @@ const (
 	tierConfirmPartitions = 4
 	tierConfirmRequests   = 16
 	tierConfirmTime       = 30 * time.Second
+	// tierConfirmBytes ends a step of a turn, so that large segments are evicted one by one.
+	tierConfirmBytes = 256 << 20
+	// tierConfirmBlockTime lets a block arrive over a slow link that all requests share.
+	tierConfirmBlockTime = 10 * time.Minute
 )
 
-// Confirm implements remotelog.Reader. It reads each object's block table, which lies behind the log's bytes.
-// A closed cache does not call done.
+// part is what one request verifies of a segment's object.
+type part struct {
+	locator string
+	// block is zero for the block table.
+	block bucket.Block
+}
+
+// Confirm implements remotelog.Reader. It reads each object back and verifies its checksums, since
+// the object is about to become the only copy. A closed cache does not call done.
 func (c *Cache) Confirm(log remotelog.Log, segments []remotelog.Segment, done func(seen []remotelog.Segment)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -35,12 +48,15 @@ func (c *Cache) Confirm(log remotelog.Log, segments []remotelog.Segment, done fu
 		case <-c.ctx.Done():
 			return
 		}
-		n, err := c.lookFor(segments)
+		kept, _ := c.kept.Load(log)
+		before, _ := kept.(part)
+		n, found, err := c.lookFor(segments, before)
 		if n > 0 {
 			c.kept.Delete(log)
 		}
 		if isObjectFault(err) {
-			if before, _ := c.kept.Swap(log, segments[n].Locator); before != segments[n].Locator {
+			c.kept.Store(log, found)
+			if before.locator != found.locator {
 				c.options.Logger.Error("a segment's object is missing or damaged, so it and the later segments stay on the volume; upload it again with kaas backup --full "+c.options.Store.String(),
 					"topic", log.Topic, "partition", log.Partition, "baseOffset", segments[n].BaseOffset, "error", err)
 			}
@@ -52,26 +68,80 @@ func (c *Cache) Confirm(log remotelog.Log, segments []remotelog.Segment, done fu
 	})
 }
 
-// lookFor returns how many of the first segments have their object, and the error of the next one. It asks for
-// the first alone, so that a lasting fault costs one request at each check.
-func (c *Cache) lookFor(segments []remotelog.Segment) (n int, _ error) {
-	ctx, cancel := context.WithTimeout(c.ctx, tierConfirmTime)
-	defer cancel()
-	for width := 1; n < len(segments); width = min(tierConfirmRequests, c.bounds.prefetches) {
-		errs := parallel.Map(min(width, len(segments)-n), width, func(i int) error {
-			locator, err := bucket.ParseLocator([]byte(segments[n+i].Locator))
-			if err != nil {
-				return err
-			}
-			return contain.Archiver.Run(c.options.Logger, func() error {
-				_, err := bucket.ReadTable(ctx, c.options.Store, locator)
-				return err
-			})
-		})
-		if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
-			return n + i, errs[i]
+// lookFor returns how many of the first segments have an intact object, and the fault of the next one.
+// It begins with the fault of the last time, and with the first segment alone. So a lasting fault costs
+// one request at each check.
+func (c *Cache) lookFor(segments []remotelog.Segment, before part) (n int, _ part, _ error) {
+	if len(segments) > 0 && before.locator == segments[0].Locator && before.block.SizeBytes > 0 {
+		if err := c.verifyBlock(before); err != nil {
+			return 0, before, err
 		}
-		n += len(errs)
 	}
-	return n, nil
+	began, width := time.Now(), min(tierConfirmRequests, c.bounds.prefetches)
+	for count := 1; n < len(segments) && time.Since(began) < tierConfirmTime; count = width {
+		end := n
+		for sizeBytes := int64(0); end < min(n+count, len(segments)) && sizeBytes < tierConfirmBytes; end++ {
+			sizeBytes += segments[end].SizeBytes
+		}
+		intact, found, err := c.verifyObjects(segments[n:end], width)
+		if err != nil {
+			return n + intact, found, err
+		}
+		n = end
+	}
+	return n, part{}, nil
+}
+
+// verifyObjects is one step of lookFor, with up to width requests at once.
+func (c *Cache) verifyObjects(segments []remotelog.Segment, width int) (intact int, _ part, _ error) {
+	tables := make([]*bucket.Table, len(segments))
+	tableErrs := parallel.Map(len(segments), width, func(i int) error {
+		return c.request(segments[i].Locator, tierConfirmTime, func(ctx context.Context, l bucket.Locator) (err error) {
+			tables[i], err = bucket.ReadTable(ctx, c.options.Store, l)
+			return err
+		})
+	})
+	var blocks []part
+	var owners []int
+	for ; intact < len(segments) && tableErrs[intact] == nil; intact++ {
+		for _, b := range tables[intact].Blocks {
+			blocks, owners = append(blocks, part{segments[intact].Locator, b}), append(owners, intact)
+		}
+	}
+	// Only the first fault counts. Without this, each block would wait for a bucket that hangs.
+	var firstFailed atomic.Int64
+	firstFailed.Store(int64(len(blocks)))
+	blockErrs := parallel.Map(len(blocks), width, func(i int) error {
+		if int64(i) > firstFailed.Load() {
+			return nil
+		}
+		err := c.verifyBlock(blocks[i])
+		if err != nil {
+			firstFailed.Store(int64(i))
+		}
+		return err
+	})
+	if i := slices.IndexFunc(blockErrs, func(err error) bool { return err != nil }); i >= 0 {
+		return owners[i], blocks[i], blockErrs[i]
+	}
+	if intact < len(segments) {
+		return intact, part{locator: segments[intact].Locator}, tableErrs[intact]
+	}
+	return intact, part{}, nil
+}
+
+func (c *Cache) verifyBlock(p part) error {
+	return c.request(p.locator, tierConfirmBlockTime, func(ctx context.Context, l bucket.Locator) error {
+		return bucket.ReadBlock(ctx, c.options.Store, l, p.block, io.Discard)
+	})
+}
+
+func (c *Cache) request(locator string, timeout time.Duration, read func(context.Context, bucket.Locator) error) error {
+	l, err := bucket.ParseLocator([]byte(locator))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, timeout)
+	defer cancel()
+	return contain.Archiver.Run(c.options.Logger, func() error { return read(ctx, l) })
 }

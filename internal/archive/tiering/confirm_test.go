@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 
@@ -25,16 +26,24 @@ func (f *fixture) keyOf(s remotelog.Segment) string {
 }
 
 func TestConfirmStopsAtADamagedObject(t *testing.T) {
-	for name, sizeBytes := range map[string]int64{"missing": -1, "short": 10, "overwritten": 1000} {
+	for name, sizeBytes := range map[string]int64{"missing": -1, "short": 10, "overwritten": 1000, "changed": 0} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			l, c := f.upload(0, 40, 1, sized(1)), f.cache(1<<20)
-			if n := <-confirm(c, l, 0); n != 40 || f.gets.Load() != 40 {
+			if n := <-confirm(c, l, 0); n != 40 || f.gets.Load() != 2*40 { // a table and a block each
 				t.Fatalf("saw %d objects with %d requests", n, f.gets.Load())
 			}
 			key := f.keyOf(l.segments[20])
+			content := make([]byte, max(sizeBytes, 0))
+			if name == "changed" { // one bit of a record, which the block table does not show
+				body, err := f.memory.Get(t.Context(), key, 0, -1)
+				testutil.Must(t, err)
+				content, err = io.ReadAll(body)
+				testutil.Must(t, errors.Join(err, body.Close()))
+				content[l.segments[20].SizeBytes-2] ^= 1
+			}
 			if testutil.Must(t, f.memory.Delete(t.Context(), []string{key})); sizeBytes >= 0 {
-				testutil.Must(t, f.memory.Put(t.Context(), key, bytes.NewReader(make([]byte, sizeBytes)), sizeBytes))
+				testutil.Must(t, f.memory.Put(t.Context(), key, bytes.NewReader(content), int64(len(content))))
 			}
 			if n := <-confirm(c, l, 0); n != 20 {
 				t.Fatalf("saw %d objects", n)

@@ -86,7 +86,7 @@ func TestPanicFailsOneRead(t *testing.T) {
 	}
 	f.hook(func(context.Context, string) error { panic(contain.Injected("download")) })
 	fails()
-	if n, err := c.lookFor(l.segments); n != 0 || !errors.Is(err, contain.ErrPanic) {
+	if n, _, err := c.lookFor(l.segments, part{}); n != 0 || !errors.Is(err, contain.ErrPanic) {
 		t.Errorf("%d segments may be evicted: %v", n, err)
 	}
 	f.onGet.Store(nil)
