@@ -59,7 +59,7 @@ type Counters struct {
 	EvictedSegments, EvictedBytes atomic.Int64 // that left the volume and stay in the bucket
 
 	ScrubReadBytes, ScrubPasses atomic.Int64
-	ScrubDamagedSegments        atomic.Int64 // segments in use in which the scrub has found damage
+	ScrubDamagedSegments        atomic.Int64 // segments in use that are known to be damaged
 }
 
 // Store is a set of partitions in one or more log directories.
@@ -184,6 +184,7 @@ func newStore(o Options) (*Store, error) {
 	s.logDirs = map[*locallog.LogDir]*logDir{}
 	s.fs = s.shareErrors(o.FS)
 	s.segments = segment.NewEnv(s.fs, s.logger, s.clock.Steady, &s.counters.LookupCounters, nil)
+	s.segments.CountDamagedIn(&s.counters.ScrubDamagedSegments)
 	s.segments.OnColdRead(s.checkWriteBack)
 	s.initMemory()
 	s.initShared()

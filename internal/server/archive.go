@@ -63,9 +63,10 @@ func (s *Server) prepareArchiver(context.Context) error {
 		options.Pool = s.incarnation.pool
 		options.Installation = cluster.client.Namespace() + "/" + s.config.KubernetesCluster()
 	}
+	ctx, cancel := context.WithCancel(context.Background())
+	options.Damaged = func(partitionDir string, from, to int64) { s.inspectDamage(ctx, partitionDir, from, to) }
 	archiver := backup.NewArchiver(options)
 	s.backupMetrics(archiver)
-	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	s.startArchiver = func() { running.Go(func() { s.archiveWhileInCharge(ctx, archiver) }) }
 	s.onStop("the archiver", bounded(limits.StopStepTimeout, func() error { cancel(); running.Wait(); return nil }))

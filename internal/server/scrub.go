@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"kaas/internal/base/millis"
+	"kaas/logstore/layout"
 )
 
 // startScrub runs the log store's scrub until the stop.
@@ -25,4 +26,13 @@ func (s *Server) startScrub() {
 			return stop.Err()
 		}
 	})
+}
+
+// inspectDamage has a partition scrubbed in which the archiver has met a bad batch, if it is served
+// here. Brokers on other machines share a network volume, where they check each fetch.
+func (s *Server) inspectDamage(ctx context.Context, partitionDir string, from, to int64) {
+	topic, partition, _ := layout.ParsePartitionDir(partitionDir)
+	if p := s.store.Get(topic, partition); p != nil {
+		p.InspectDamage(ctx, from, to)
+	}
 }

@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -42,14 +41,11 @@ type LostRange struct {
 }
 
 // Encode returns the bytes of the file.
-func (l Lost) Encode() []byte {
-	body, _ := json.Marshal(l) // only integers, so it cannot fail
-	return sealMirror(append([]byte(lostVersion), body...))
-}
+func (l Lost) Encode() []byte { return Seal(lostVersion, l) }
 
 // DecodeLost reads what Encode has returned.
 func DecodeLost(content []byte) (l Lost, err error) {
-	err = unsealMirror(content, lostVersion, &l)
+	err = Unseal(content, lostVersion, &l)
 	return l, err
 }
 

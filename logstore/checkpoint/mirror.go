@@ -68,9 +68,13 @@ type OpenTransaction struct {
 }
 
 // Encode returns the bytes of the file.
-func (m *Mirror) Encode() []byte {
-	body, _ := json.Marshal(m) // only strings and integers, so it cannot fail
-	return sealMirror(append([]byte(mirrorVersion), body...))
+func (m *Mirror) Encode() []byte { return Seal(mirrorVersion, m) }
+
+// Seal returns a file of three lines: the version with its newline, the content as JSON, and a
+// checksum. The content has only strings, numbers and booleans.
+func Seal(version string, content any) []byte {
+	body, _ := json.Marshal(content) // cannot fail for those
+	return sealMirror(append([]byte(version), body...))
 }
 
 func sealMirror(text []byte) []byte {
@@ -78,8 +82,8 @@ func sealMirror(text []byte) []byte {
 	return fmt.Appendf(text, "%08x\n", crc32c.Sum(text))
 }
 
-// unsealMirror reads one of the two files of mirroring, kaas-mirror and kaas-lost.
-func unsealMirror(content []byte, version string, into any) error {
+// Unseal reads what Seal has returned.
+func Unseal(content []byte, version string, into any) error {
 	const trailerBytes = len("\n00000000\n")
 	text := content[:max(len(content)-trailerBytes, 0)]
 	if !bytes.Equal(sealMirror(text), content) {
@@ -98,7 +102,7 @@ func unsealMirror(content []byte, version string, into any) error {
 // DecodeMirror reads what Encode has returned.
 func DecodeMirror(content []byte) (*Mirror, error) {
 	var m Mirror
-	if err := unsealMirror(content, mirrorVersion, &m); err != nil {
+	if err := Unseal(content, mirrorVersion, &m); err != nil {
 		return nil, err
 	}
 	if m.Phase != MirrorFollowing && m.Phase != MirrorPromoting && m.Phase != MirrorPromoted {

@@ -127,6 +127,7 @@ func (g *Segment) fresh(anyway bool) *Segment {
 	if n.storedAborted.Load() == 0 { // the cache knows only g
 		n.aborted.Store(g.aborted.Load())
 	}
+	n.SetDamage(g.Damage())
 	n.missedMs.Store(g.missedMs.Load())
 	g.mu.Lock() // nobody makes the index anew meanwhile
 	defer g.mu.Unlock()

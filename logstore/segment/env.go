@@ -35,6 +35,7 @@ type Env struct {
 	abortedCache    abortedCache
 	deletedMemory   *budget.Share // see CountDeletedIn
 	mapMemory       *budget.Share // see CountMapsIn
+	damaged         *atomic.Int64 // see CountDamagedIn
 	unmapAtMs       atomic.Int64  // the earliest time of the next SweepMaps
 
 	checkColdRead func(*Segment) error // see OnColdRead
@@ -225,6 +226,7 @@ func (g *Segment) bury(unlink bool) error {
 	g.aheadMu.Lock()
 	g.forgetAhead()
 	g.aheadMu.Unlock()
+	g.SetDamage(nil)
 	errs := []error{g.env.unmapLog(g.log.Swap(nil))}
 	for _, m := range g.oldMaps {
 		errs = append(errs, g.env.unmap(m, wholeMapBytes(m)))

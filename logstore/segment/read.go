@@ -61,7 +61,8 @@ func (s *Slice) Release() {
 // More says that the read was ended by its bound of bytes: another batch that may be seen follows in the segment.
 func (s *Slice) More() bool { return s.more }
 
-// Older says that the bytes are of a segment before the one in which what may be seen ends. A read never goes on into the next.
+// Older says that the bytes are of a segment before the one in which what may be seen ends, or stand before
+// a damaged range. A read never goes on into the next segment.
 func (s *Slice) Older() bool { return s.older }
 
 // RemovedFrom reports whether the slice pins a segment that is not in the list.
@@ -185,11 +186,21 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 	} else if g.BaseOffset > limitBase && limitBase >= 0 {
 		return Slice{FD: -1}, nil
 	}
-	r := readRequest{offset, end, maxBytes, minOneBatch, noWait, mapBytes}
+	r := readRequest{offset, 0, end, maxBytes, minOneBatch, noWait, mapBytes}
 	var s Slice
 	var err error
+	if ranges := g.damage.Load(); ranges == nil {
+		s, err = g.read(r)
+	} else {
+		s, err = g.readAround(r, *ranges)
+	}
+	s.older = s.older || s.Len > 0 && g.BaseOffset < limitBase
+	return s, err
+}
+
+func (g *Segment) read(r readRequest) (s Slice, err error) {
 	c := g.Buffer().Acquire() // after end was loaded, so the two together have all before it
-	if c != nil && c.Base() < end {
+	if c != nil && c.Base() < r.end {
 		s, err = g.readWithChunk(r, c)
 	} else {
 		s, err = g.readFile(r)
@@ -197,7 +208,6 @@ func (g *Segment) Read(offset, limitBase, limitAt int64, maxBytes int, minOneBat
 	if c != nil && s.chunk == nil {
 		c.Release()
 	}
-	s.older = s.Len > 0 && g.BaseOffset < limitBase
 	return s, err
 }
 
@@ -239,6 +249,7 @@ func (g *Segment) readFile(r readRequest) (Slice, error) {
 		if at, err = g.positionBefore(offset, noWait); err != nil {
 			return none, headerError(g, at, err)
 		}
+		at = max(at, r.start)
 		if due { // not before: an event loop that believed it would wait for the same locks
 			g.lookedUpMs.Store(now)
 		}

@@ -8,9 +8,10 @@ import (
 	"kaas/logstore/logfile"
 )
 
-// readRequest is the arguments of Read. What may be seen ends at the position end.
+// readRequest is the arguments of Read. What may be seen ends at the position end, and a
+// damaged range at the position start.
 type readRequest struct {
-	offset, end         int64
+	offset, start, end  int64
 	maxBytes            int
 	minOneBatch, noWait bool
 	mapBytes            int64

@@ -51,6 +51,8 @@ type ArchiverOptions struct {
 	Logger *slog.Logger
 	// Flush saves reading the commit journals of this process on local volumes. It may be nil.
 	Flush FlushFunc
+	// Damaged is told that a partition has a bad batch among the offsets [from, to). It may be nil.
+	Damaged func(partitionDir string, from, to int64)
 	// Memory is unlimited if it is zero.
 	Memory budget.Budget
 	// CacheDir takes copies of the commit journals on network volumes. Without it they are in the heap.

@@ -83,6 +83,7 @@ func (t *term) startJob(p *tracked, j *job) {
 		err := acquire(ctx, t.gatherers)
 		if err == nil {
 			err = j.guard("archive.job", func() error { return j.run(ctx) })
+			t.reportDamage(&j.log, err)
 			<-t.gatherers
 		}
 		if j.finish(err); awaited && t.firstUploads.Add(-1) == 0 {

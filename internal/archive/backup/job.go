@@ -324,6 +324,9 @@ func (j *job) putSegment(ctx context.Context, plan *partdir.Plan, c candidate) (
 	source.Reserve = func(sizeBytes int64) error { return l.memory.reserve(ctx, &held, sizeBytes) }
 	source.Release = held.Release
 	s, err := j.writer.PutSegment(ctx, source)
+	if errors.Is(err, bucket.ErrInvalidLog) {
+		err = damagedBatch{err, c.Base, c.Next}
+	}
 	if err != nil {
 		return nil, ofUpload(fmt.Errorf("%s: %w", c.File, err))
 	}

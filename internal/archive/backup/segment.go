@@ -149,7 +149,8 @@ func (g *openSegment) checkEnd(ctx context.Context, buffer *readBuffer, rest []b
 	} else if len(bytes.Trim(rest, "\x00")) == 0 {
 		return nil
 	}
-	return transient{fmt.Errorf("%s has a damaged batch at byte %d, after offset %d; check it with kaas doctor", g.path, g.SizeBytes, g.End-1)}
+	err := fmt.Errorf("%s has a damaged batch at byte %d, after offset %d; check it with kaas doctor", g.path, g.SizeBytes, g.End-1)
+	return transient{damagedBatch{err, g.End, g.End + 1}}
 }
 
 // readUnsaved passes the bytes that were read and not stored to use, and no later ones.

@@ -18,11 +18,16 @@ const (
 	scanSearchBytes  = 64 << 20
 )
 
+const reasonEIO = "the disk reports an input/output error"
+
 // Positions in a batch header.
 const (
-	lengthAt = 8
-	magicAt  = 16
-	summedAt = 21 // the checksum covers the bytes from here on
+	lengthAt          = 8
+	magicAt           = 16
+	crcAt             = 17
+	summedAt          = 21 // the checksum covers the bytes from here on
+	lastOffsetDeltaAt = 23
+	recordCountAt     = 57
 )
 
 // Segment describes the bytes of one segment.
@@ -257,7 +262,7 @@ func (w *Walker) describe(at, end int64, h *header, reason string) Damage {
 		return d.Zeros
 	})
 	if w.unreadable {
-		d.Reason, d.Zeros, w.unreadable = "the disk reports an input/output error", false, false
+		d.Reason, d.Zeros, w.unreadable = reasonEIO, false, false
 	}
 	if end < w.size {
 		var after header

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/logscan"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/message/record"
 	"kaas/logstore"
@@ -177,10 +178,14 @@ func (c chunk) moreThanHalfBelow(offset int64) bool {
 // is known to end before the offset atLeast has no batches.
 func (r *partitionReader) fetch(offset, atLeast int64) (c chunk, err error) {
 	var slice logstore.Slice
-	if err := awaitRemote(r.scan.ctx, func() (err error) {
+	err = awaitRemote(r.scan.ctx, func() (err error) {
 		slice, c.aborted, err = r.log.ReadWithAborted(offset, consoleReadBytes, true, false, nil)
 		return err
-	}); err != nil {
+	})
+	if damaged, ok := errors.AsType[logscan.Range](err); ok {
+		return chunk{batches: []batch.View{damaged.StandIn()}, next: damaged.ToOffset}, nil
+	}
+	if err != nil {
 		return c, err
 	}
 	defer slice.Release()
@@ -220,6 +225,7 @@ func (r *partitionReader) addChunk(c chunk) error {
 		case len(view) < view.SizeBytes():
 			r.skip(view, true, fmt.Errorf("the batch has %s, and the console opens at most %s", formatBytes(float64(view.SizeBytes())), formatBytes(float64(r.scan.batchBytes))))
 		case !view.VerifyCRC():
+			r.log.InspectDamage(r.scan.ctx, view.BaseOffset(), view.BaseOffset()+1)
 			r.skip(view, true, errors.New("the batch's CRC is wrong; check the data directory with kaas doctor"))
 		case view.IsControl() || isAborted(view, c.aborted):
 		default:

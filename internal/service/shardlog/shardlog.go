@@ -10,6 +10,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/coord"
+	"kaas/internal/base/logscan"
 	"kaas/logstore"
 )
 
@@ -90,9 +91,13 @@ func (l *shardLog) Replay(ctx context.Context, visit func(batch.View) error) (en
 }
 
 // Read copies one read of the log into memory of its own, so that a load never
-// faults on a mapped page and pins no segment while it decodes.
+// faults on a mapped page and pins no segment while it decodes. Offsets that are
+// known to be damaged come as one batch that fails its CRC, so that a load can go on behind them.
 func Read(log *logstore.Partition, offset int64, iso logstore.Isolation, scratch *[]byte) ([]byte, error) {
 	slice, err := log.Read(offset, readBytes, true, iso)
+	if damaged, ok := errors.AsType[logscan.Range](err); ok {
+		return damaged.StandIn(), nil
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/locallog"
+	"kaas/internal/storage/scrub"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -41,6 +42,8 @@ func (c *Compactor) Round(ctx context.Context, j *Job, plan cleaner.Plan) (err e
 	if err != nil {
 		return err
 	}
+	inspect := inspectLastRead(ctx, l, held, sources)
+	defer func() { inspect(err) }()
 	r.NowMs = l.Env.NowMs()
 	r.DeleteRetentionMs = config.DeleteRetentionMs
 	r.MaxRecordBytes = config.MaxDecompressedBytes
@@ -176,4 +179,21 @@ func (j *Job) cleanGroup(ctx context.Context, r *cleaner.Round, group []*segment
 	}
 	g.Release()
 	return errors.Join(err, recovery.RemoveSegment(l.Env.FS, l.Path(), g.BaseOffset, layout.CleanedSuffix))
+}
+
+// inspectLastRead returns a function for the result of a round. If a batch could not be read, it has
+// the segment scrubbed that the round has opened last, so that consumers do not get that batch.
+func inspectLastRead(ctx context.Context, l *locallog.Log, held []*segment.Segment, sources []cleaner.Source) func(error) {
+	var last *segment.Segment
+	for i, g := range held {
+		sources[i].Open = func() (vfs.File, error) {
+			last = g
+			return g.OpenAgain()
+		}
+	}
+	return func(err error) {
+		if last != nil && cleaner.Unreadable(err) {
+			scrub.Inspect(ctx, l, last.BaseOffset, last.EndOffset.Load())
+		}
+	}
 }
