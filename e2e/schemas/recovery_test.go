@@ -249,3 +249,26 @@ func TestMovingInKeepsEveryID(t *testing.T) {
 		t.Errorf("a new schema has the id %d, which the source may have used", id)
 	}
 }
+
+func TestRestoreWithoutTheTopicUsesNoIDAgain(t *testing.T) {
+	t.Parallel()
+	const imported = 50_000 // beyond the gap of a restore
+	backup := t.TempDir()
+	b := harness.StartBroker(t, harness.Options{SchemaRegistry: true})
+	c := newFranz(t, b.SchemaRegistryURL)
+	testutil.Must(t, c.SetMode(t.Context(), sr.ModeImport)[0].Err)
+	_, err := c.CreateSchemaWithIDAndVersion(t.Context(), "Old", sr.Schema{Schema: record("Old")}, imported, 1)
+	testutil.Must(t, err)
+	b.StopCleanly()
+	b = harness.StartBroker(t, harness.Options{LogDir: b.LogDir})
+	kaas(t, "topics", "delete", "_schemas", "--yes", "-b", b.Address)
+	kaas(t, "backup", backup, "--config", b.ConfigFile())
+	b.StopCleanly()
+
+	logDir := filepath.Join(t.TempDir(), "data")
+	kaas(t, "restore", backup, "--override", "log.dirs="+logDir)
+	b = harness.StartBroker(t, harness.Options{SchemaRegistry: true, LogDir: logDir})
+	if id := newFranz(t, b.SchemaRegistryURL).register("New", sr.Schema{Schema: record("New")}).ID; id <= imported+10_000 {
+		t.Errorf("the new schema has the id %d", id)
+	}
+}

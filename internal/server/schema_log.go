@@ -20,15 +20,19 @@ import (
 // openSchemaLog sets s.schemaLog if the registry is on. The broker takes the result in place of
 // creator, and tells the log through it when the partition comes and goes.
 func (s *Server) openSchemaLog(creator meta.TopicCreator) (meta.TopicCreator, error) {
+	ids, err := s.openSchemaIDs()
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the highest schema ids: %w", err)
+	}
 	if !s.servesSchemas() {
-		return creator, nil
+		return &schemaIDSaver{TopicCreator: creator, ids: ids, logger: s.logger}, nil
 	}
 	restored, err := s.volumeRestore()
 	if err != nil {
 		return nil, err
 	}
 	o := schemalog.Options{
-		Logger: s.logger, Images: s.images, Config: s.config, Restored: restored,
+		Logger: s.logger, Images: s.images, Config: s.config, Restored: restored, IDs: ids,
 		Create: s.createSchemaTopic, CheckEmpty: s.checkEmptySchemaTopic, TopicRestores: s.topicRestores,
 	}
 	if i := s.incarnation; i != nil {

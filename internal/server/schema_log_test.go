@@ -236,10 +236,10 @@ func TestRecreatedSchemaTopicWaitsForThePurge(t *testing.T) {
 	dir, id := trashSchemaTopic(t)
 	c := startIn(t, dir, plainSchemas)
 	c.fill(schemaTopic, 0, map[string]*string{"cleanup.policy": new("compact")})
-	c.refusesSchemas("would hand out the ids of an earlier topic again")
+	c.refusesSchemas("the schemas may be in an earlier topic")
 	testutil.Must(t, c.askTrash(trash.Purge, id.String()))
 	c.awaitSchemas()
-	c.registers("b", 1)
+	c.registers("b", 2)
 }
 
 func TestSchemaTopicWithoutItsDirectory(t *testing.T) {

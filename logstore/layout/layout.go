@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/restorenote"
+	"kaas/internal/base/schemaids"
 	"kaas/internal/base/settingsfile"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -70,7 +71,7 @@ var OwnNames = map[string]bool{
 	CleanedToName: true, journal.Names[0]: true, journal.Names[1]: true, "bootstrap.checkpoint": true, KnownDirsName: true, ProbeName: true,
 	LocalResourcesName: true, InventoryName: true, KubernetesName: true, IncomingName: true, FenceName: true, SizesName: true,
 	KafkaMetadataName: true, ImportedMetadataName: true, SupersedesName: true, restorenote.Name: true,
-	settingsfile.Name: true,
+	settingsfile.Name: true, schemaids.Name: true,
 }
 
 // SegmentFile is <dir>/<20 digits><suffix>.

@@ -166,6 +166,9 @@ func (c *cluster) readResources(ctx context.Context, m *manifest) error {
 		}
 		m.Files = append(m.Files, file{filepath.Join(layout.TrashName, e.FileName()), 0o644, content})
 	}
+	if err := readSchemaIDs(c.home(), &m.Files); err != nil {
+		return err
+	}
 	return readSettings(c.home(), &m.Files)
 }
 

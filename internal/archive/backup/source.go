@@ -200,6 +200,9 @@ func (s *standalone) readResources(_ context.Context, m *manifest) error {
 			return err
 		}
 	}
+	if err := readSchemaIDs(home, &m.Files); err != nil {
+		return err
+	}
 	if err := readSettings(home, &m.Files); err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/restorenote"
+	"kaas/internal/base/schemaids"
 	"kaas/internal/base/settingsfile"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -197,7 +198,7 @@ func movesIn(e vfs.Entry) bool {
 	switch strings.TrimSuffix(e.Name, layout.TemporarySuffix) {
 	case checkpoint.MetaName, layout.LockName, layout.ResourcesName, layout.LocalResourcesName, layout.TrashName, FenceName, IncomingName, SizesName:
 		return false
-	case layout.SupersedesName, settingsfile.Name, restorenote.Name: // they are about the whole volume
+	case layout.SupersedesName, settingsfile.Name, restorenote.Name, schemaids.Name: // they are about the whole volume
 		return false
 	}
 	return isStoreFile(e) || isPartition(e) || e.Dir && slices.ContainsFunc(

@@ -146,6 +146,9 @@ func (l *Log) advance() (*snapshot, error) {
 		}
 	}
 	s := &snapshot{image: r.result(), position: r.position, loaded: true, from: from}
+	if p, ok := from.(*local); ok {
+		p.markImage(s)
+	}
 	l.current.Store(s)
 	r.report(l.o.Logger, before)
 	// The image is published first, so that known schemas are served from a topic that is refused.

@@ -9,9 +9,11 @@ import (
 	"sync/atomic"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/logscan"
 	"kaas/internal/registry/service"
 	"kaas/internal/service/shardlog"
 	"kaas/logstore"
+	"kaas/obs"
 )
 
 // local is the partition while this broker serves it.
@@ -24,6 +26,11 @@ type local struct {
 	identity atomic.Pointer[identity]
 	// sawComplete belongs to copyWasComplete.
 	sawComplete atomic.Bool
+
+	marks marks
+	// markedTo and markWarnings belong to markImage.
+	markedTo     int64
+	markWarnings obs.Limited
 }
 
 // identity is what an image depends on besides the records.
@@ -36,7 +43,9 @@ type identity struct {
 	losses []loss
 }
 
-func newLocal(owner *Log, log *logstore.Partition) *local { return &local{owner: owner, log: log} }
+func newLocal(owner *Log, log *logstore.Partition) *local {
+	return &local{owner: owner, log: log, marks: marks{dir: owner.o.IDs}}
+}
 
 // fetch implements leader.
 func (p *local) fetch(ctx context.Context, at position) (chunk, error) {
@@ -108,7 +117,7 @@ func (p *local) checkUsable() error {
 	}
 	if check := p.owner.o.CheckEmpty; check != nil && p.log.LogEndOffset() == 0 {
 		if err := check(); err != nil {
-			return failed(service.ErrStorage, "it is empty, and would hand out the ids of an earlier topic again: %v", err)
+			return failed(service.ErrStorage, "it is empty, and the schemas may be in an earlier topic: %v", err)
 		}
 	}
 	return nil
@@ -165,6 +174,9 @@ func (p *local) hasLastBatch(at position) (found bool, err error) {
 		return true, nil
 	}
 	slice, err := p.log.Read(at.lastOffset, 1, true, logstore.ReadUncommitted)
+	if _, damaged := errors.AsType[logscan.Range](err); damaged {
+		return true, nil // a new image could only know less
+	}
 	if err != nil {
 		return false, err
 	}

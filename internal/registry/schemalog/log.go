@@ -12,6 +12,7 @@
 //   - A result waits for the commit, and a round for a read of the fence. A replaced leader
 //     therefore hands out nothing, and cannot set an image back.
 //   - An image grows only by batches that continue it without a gap. Otherwise it is built again.
+//   - An id is marked on the volume before it is written (marks.go), and no topic goes below the marks.
 package schemalog
 
 import (
@@ -25,6 +26,7 @@ import (
 	"kaas/coord"
 	"kaas/internal/base/pace"
 	"kaas/internal/base/restorenote"
+	"kaas/internal/base/schemaids"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/registry/service"
 	"kaas/internal/registry/state"
@@ -52,6 +54,8 @@ type Options struct {
 	// CheckEmpty is asked while the topic has never had a record. It returns an error if the
 	// schemas may be in an earlier topic of this name.
 	CheckEmpty func() error
+	// IDs has the highest ids outside the topic. It is nil if nothing outlives the broker.
+	IDs *schemaids.Dir
 	// Restored is the last restore of the volume, or nil.
 	Restored *restorenote.Note
 	// TopicRestores is restorenote.ReadTopic. A topic can be restored while the broker runs.

@@ -27,6 +27,8 @@ type writer struct {
 	mirrored bool
 	// rollbacks are those that the log had behind it at the load.
 	rollbacks []state.Rollback
+	// highestMark is the highest id that the volume knew of at the load.
+	highestMark int32
 	// err refuses all changes.
 	err error
 }
@@ -84,6 +86,9 @@ func (l shardLog) Replay(ctx context.Context, _ func(batch.View) error) (endOffs
 		if w.rollbacks, err = p.rollbacks(); err != nil {
 			return 0, err
 		}
+		if w.highestMark, err = p.marks.load(owner.o.Images.Load().Topics(), w.mirrored); err != nil {
+			return 0, fmt.Errorf("the highest schema ids: %w", err)
+		}
 		p.writer.Store(w)
 		return w.end, nil
 	}
@@ -118,6 +123,7 @@ func (m *machine) Loaded(t *coord.Turn) {
 	w := m.owner.local.Load().writer.Load()
 	m.writer = w
 	for _, rollback := range w.rollbacks {
+		rollback.HighestID = w.highestMark
 		m.skipIDs(t, rollback)
 	}
 }
@@ -127,6 +133,9 @@ func (m *machine) skipIDs(t *coord.Turn, rollback state.Rollback) {
 	records := state.SkipIDs(w.editor.Image(), rollback)
 	if len(records) == 0 {
 		return
+	}
+	if err := w.partition.marks.raiseFor(records); err != nil { // the gap is safe in the topic meanwhile
+		m.owner.o.Logger.Warn("the gap in the schema ids is not saved outside _schemas", "error", err)
 	}
 	if err := emit(t, records); err != nil {
 		w.err = failed(service.ErrStorage, "ids cannot be skipped after the %s: %v", rollback.Event, err)
@@ -172,8 +181,13 @@ func (m *machine) decide(t *coord.Turn, change []byte, done func([]byte, error))
 		done(nil, m.writer.err)
 		return
 	}
-	records, result := state.Decide(m.writer.image(), change)
+	marks := &m.writer.partition.marks
+	records, result := state.DecideAbove(m.writer.image(), change, marks.floor)
 	if len(records) > 0 {
+		if err := marks.raiseFor(records); err != nil {
+			done(nil, failed(service.ErrStorage, "its highest id cannot be saved: %v; try again", err))
+			return
+		}
 		if err := emit(t, records); err != nil {
 			done(nil, failed(service.ErrTooLarge, "a batch has at most %d bytes; make the change in smaller steps", t.Room()))
 			return

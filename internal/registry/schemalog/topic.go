@@ -15,10 +15,10 @@ import (
 // cannot be made.
 const createPause = time.Second
 
-// errReplaced is for a topic that has gone while this broker knew its records. Clients have cached
-// their ids, which a new topic would hand out again.
+// errReplaced is for a topic that has gone while this broker knew its records. Clients still need
+// those schemas, so only a restart gives them up.
 var errReplaced = &failure{kind: service.ErrStorage, detail: "it had records, and is now missing or empty; " +
-	"bring it back with kaas trash restore or kaas restore, or restart the brokers to begin again at id 1"}
+	"bring it back with kaas trash restore or kaas restore, or restart the brokers to go on without its schemas"}
 
 // creation is the last attempt to create the topic that was refused.
 type creation struct {

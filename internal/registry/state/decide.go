@@ -78,7 +78,14 @@ func DecodeResult(data []byte) (result Result, err error) {
 // and the result are opaque to the caller. The records go into one batch, and the result may be
 // shown only after its commit.
 func Decide(image *Image, change []byte) (records []Record, result []byte) {
+	return DecideAbove(image, change, func(string) int32 { return 0 })
+}
+
+// DecideAbove is Decide for a registry whose ids may be in use beyond its image. floor returns the
+// id above which a context continues.
+func DecideAbove(image *Image, change []byte, floor func(context string) int32) (records []Record, result []byte) {
 	b := newBatch(image)
+	b.floor = floor
 	if refusal := b.decide(change); refusal != nil {
 		return nil, encode(Result{Refusal: refusal})
 	}
@@ -94,6 +101,8 @@ type Rollback struct {
 	Event string
 	// Seconds is how far a restore has gone back.
 	Seconds int64
+	// HighestID is the highest one that is known from outside the image.
+	HighestID int32
 }
 
 // SkipIDs returns the records that leave a gap after the highest id of every context, also of
@@ -117,6 +126,7 @@ type batch struct {
 	records []Record
 	bytes   int
 	result  Result
+	floor   func(context string) int32
 }
 
 func newBatch(image *Image) *batch {
@@ -215,7 +225,7 @@ func (b *batch) skipIDs(r Rollback) {
 	if r.Event == "" || b.skips.has(key{text: r.Event}) {
 		return
 	}
-	highest := b.idFloor
+	highest := max(b.idFloor, r.HighestID)
 	for _, c := range b.contexts.all() {
 		highest = max(highest, c.highestID)
 	}

@@ -163,7 +163,7 @@ func (b *batch) schemaFor(context string, c Change) (*Schema, *Refusal) {
 	if equal := b.equalSchema(context, c); equal != nil {
 		return equal, nil
 	}
-	highest := max(b.HighestID(context), b.idFloor)
+	highest := max(b.HighestID(context), b.idFloor, b.floor(context))
 	if highest == math.MaxInt32 {
 		return nil, refuse(CodeNotPermitted, "Context '%s' has used its highest id. Use another context.",
 			ContextName(context))
