@@ -125,7 +125,7 @@ var Families = []Family{
 	{"kaas_cleaner_read_bytes_total", KindCounter, nil, "Bytes of batches that compaction read. Batches that are new since the last compaction are read twice.", ""},
 	{"kaas_cleaner_written_bytes_total", KindCounter, nil, "Bytes of batches that compactions kept and wrote.", ""},
 	{"kaas_cleaner_uncleanable_partitions", KindGauge, []string{"dir"}, "Partitions in a log directory that are not compacted until the next restart, because their log cannot be read. The broker's log names them.", "kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count"},
-	{"kaas_scrub_damaged_segments", KindGauge, nil, "Closed segments in which the background scrub has found damage and that are still in use. The broker's log names file and offset.", ""},
+	{"kaas_scrub_damaged_segments", KindGauge, nil, "Segments that are known to have damaged batches and are still in use. The broker's log names file and offset.", ""},
 	{"kaas_scrub_read_bytes_total", KindCounter, nil, "Bytes of closed segments that the background scrub has verified.", ""},
 	{"kaas_scrub_passes_total", KindCounter, nil, "Completed passes of the background scrub over a log directory.", ""},
 	{"kaas_recovery_read_bytes_total", KindCounter, nil, "Log bytes that recovery read at startup or after a disk failure.", ""},

@@ -160,6 +160,7 @@ func (t *Task) sealedEnd(g *Segment, next int64) int64 {
 	}
 	if err != nil {
 		t.Gaps++
+		t.log.Damaged = append(t.log.Damaged, g.BaseOffset)
 		t.Logger.Error("the end of a segment cannot be read, and consumers stop there: "+RepairAdvice,
 			"file", g.path(layout.LogSuffix), "intactBytes", intactBytes, "offset", offset, "error", err)
 		return next

@@ -120,6 +120,11 @@ type Log struct {
 	DirUnsynced bool // a file was made and the directory is not synced
 	Clean       bool // the end was taken from a clean stop
 
+	// Damaged has the base offsets of the sealed segments whose end cannot be read. HasDamageFile says
+	// that the directory lists earlier findings.
+	Damaged       []int64
+	HasDamageFile bool
+
 	// Mirror is nil unless the partition has followed a source.
 	Mirror *checkpoint.Mirror
 	// Gaps are the offsets that are left unused after a loss.
@@ -213,6 +218,7 @@ func (t *Task) run() error {
 		return err
 	}
 	t.log.Mirror = t.plan.Mirror
+	t.log.HasDamageFile = t.plan.HasDamageFile
 	first := t.log.Segments[0].BaseOffset
 	if t.log.LogStart = t.plan.Start(first, t.log.EndOffset); t.log.LogStart < t.LogStart {
 		t.Logger.Warn("log start offset was beyond the log end and was reset", "dir", t.Dir, "start", t.LogStart, "end", t.log.EndOffset)

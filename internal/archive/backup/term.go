@@ -364,6 +364,7 @@ func (t *term) assemble(began time.Time) (_ *bucket.Cut, complete bool) {
 		}
 		if p.failure != nil {
 			t.markStale(name, p, began)
+			t.reportDamage(p.log, p.failure)
 		}
 		complete = complete && p.failure != errFirstUpload
 		c.Partitions = append(c.Partitions, p.entry)

@@ -52,6 +52,8 @@ type Plan struct {
 	LinkedBelow int64   // the segments below it may have other names and must not be changed
 	Stop        []int64 // of the Handover
 
+	HasDamageFile bool // see DamageName
+
 	// Tiered says that the log may start before its first local segment. Remote is the header of kaas-remote, or
 	// zero. Segments has nothing below its end. See RemoteLost and ReadRemote.
 	Tiered bool
@@ -196,6 +198,8 @@ func (p *Plan) replaced(base int64) bool {
 // lost, and do not name a partition that is set aside or incoming.
 func (p *Plan) readMetadata(name string) {
 	switch name {
+	case DamageName:
+		p.HasDamageFile = true
 	case layout.LogStartName:
 		var starts map[checkpoint.Key][]int64
 		starts, p.LogStartErr = checkpoint.ReadOffsets(p.fs, p.path(name), 1)

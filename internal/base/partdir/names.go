@@ -54,6 +54,8 @@ func KindOf(e vfs.Entry) (kind Kind, base int64, suffix string) {
 		kind = Metadata
 	case e.Name == layout.MovedName:
 		kind = MovedMark
+	case e.Name == DamageName:
+		kind = Metadata
 	}
 	return kind, base, suffix
 }

@@ -117,6 +117,9 @@ func (v *move) completeCopy(x locallog.Exclusive) error {
 			return err
 		}
 	}
+	if err := v.copier.Whole(filepath.Join(l.Path(), partdir.DamageName)); err != nil {
+		return err
+	}
 	snapshot, epochs := x.Checkpoint.EncodeAll()
 	if l.Err() != nil || l.Durable() < l.End() || l.OpenCount() != v.openCount {
 		return fmt.Errorf("the partition failed while it was moved: %w",

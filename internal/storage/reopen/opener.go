@@ -10,6 +10,7 @@ import (
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/remote"
+	"kaas/internal/storage/scrub"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
@@ -197,6 +198,9 @@ func (o *Opener) run(l *locallog.Log,
 		}
 		o.Env.Logger.Debug("records are served from memory", "dir", t.Dir, "reason", rest)
 		state.Synced = rest.FirstOffset()
+	}
+	if found.HasDamageFile || len(found.Damaged) > 0 {
+		scrub.Restore(o.Env, t.Dir, state.Segments, found.Damaged)
 	}
 	return state, found.TopicID, nil
 }
