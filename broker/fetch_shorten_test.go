@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
+	"kaas/quota"
 )
 
 // fillBacklog gives each partition of topic t so many batches, and returns a fetch of them all.
@@ -102,4 +104,24 @@ func TestShortenedResponsesStarveNoPartition(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestQuotaShortensAResponseEvenly(t *testing.T) {
+	t.Parallel()
+	b := newDataBroker(t, testTopics{"t": 4})
+	request := fetchOf(t, b, fillBacklog(t, b, 100_000, 10, 10, 10, 10))
+	c := testConnection()
+	c.quota.Enter(quota.NewManager(func(string) (map[string]float64, bool) {
+		return map[string]float64{quota.ConsumerByteRate: 2 << 20}, true
+	}), "user", neverMuted{}, nil)
+	expect := func(when string, each, all int) {
+		t.Helper()
+		batches, sum := countBatches(t, receive[*kmsg.FetchResponse](t, request, send(t, b, c, request)))
+		if slices.Min(batches) != each || sum != all {
+			t.Errorf("%s: batches by partition: %v", when, batches)
+		}
+	}
+	expect("within the quota", 5, 20)
+	c.quota.Charge(quota.Consume, 1<<40)
+	expect("in debt", 2, 10)
 }
