@@ -14,7 +14,9 @@ import (
 	"kaas/internal/archive/backup"
 	"kaas/internal/archive/httpstore"
 	"kaas/internal/archive/objstore"
+	"kaas/internal/base/absence"
 	"kaas/internal/base/millis"
+	"kaas/internal/base/vfs"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kuberestore"
 	"kaas/internal/tools/doctor"
@@ -168,6 +170,11 @@ func (f *restoreFlags) restore(ctx context.Context, cmd *cobra.Command, o backup
 	s, err := backup.Restore(ctx, o)
 	if err != nil {
 		return err
+	}
+	if o.Bucket == nil { // the next backup into that directory must learn of deleted topics
+		if err := absence.At(vfs.OS, o.LogDirs[0]).Enable(); err != nil {
+			return err
+		}
 	}
 	result := fmt.Sprintf("restored into %s for node.id %d", strings.Join(o.LogDirs, ","), s.NodeID)
 	if s.Damaged > 0 {

@@ -97,7 +97,7 @@ func (t *taker) take(ctx context.Context, m *manifest) error {
 		return err
 	}
 	err := each(t.sortedLogs(), backupCopiers, func(l *partitionLog) error {
-		if t.tracked[l.name].failure != nil {
+		if p := t.tracked[l.name]; p.failure != nil || p.awaitsGap() {
 			return nil
 		}
 		return l.copyUnsaved(func(g *openSegment) error {
@@ -129,7 +129,9 @@ func (t *taker) enter(p *tracked, began time.Time, states map[string]volume.Stat
 	}
 	old := p.entry
 	t.advanceEntry(p, began, nil)
-	t.recordLacking(p, old, states)
+	if !p.awaitsGap() {
+		t.recordLacking(p, old, states)
+	}
 }
 
 // report follows the commit. A partition that is gone is no error, because the backup has all that
@@ -186,6 +188,11 @@ func (t *taker) retry(ctx context.Context, attempt func() error) error {
 func (t *taker) prepare(ctx context.Context) (err error) {
 	if err := t.locate(ctx); err != nil {
 		return err
+	}
+	for _, p := range t.tracked {
+		if t.Full && p.log != nil && p.entry != nil && p.entry.State() == bucket.Diverged {
+			p.entry = nil // an earlier backup has reported it
+		}
 	}
 	if t.lost, err = t.readLosses(); err != nil {
 		return err
@@ -290,7 +297,7 @@ func (t *taker) cut(ctx context.Context, m *manifest) error {
 		return err
 	}
 	lost, err := t.readLosses()
-	if err == nil && !maps.EqualFunc(lost, t.lost, slices.Equal) {
+	if err == nil && (!maps.EqualFunc(lost, t.lost, slices.Equal) || t.aimsBelowLoss()) {
 		return errRecovering
 	}
 	return err

@@ -99,6 +99,9 @@ func (t *ledger) judge(ctx context.Context, p *tracked) (verdict, err error) {
 	if verdict := l.remote().checkHeld(l.path, e, t.logStart(p)); verdict != nil || e == nil {
 		return verdict, nil
 	}
+	if p.awaitsGap() {
+		return nil, nil
+	}
 	if l.end() < e.Acknowledged {
 		return t.errOlder(e), nil
 	} else if len(e.Segments) == 0 {
@@ -146,9 +149,6 @@ func (t *ledger) errOlder(e *bucket.Partition) error {
 }
 
 func (t *ledger) remedy() string {
-	if t.directory {
-		return fmt.Sprintf("get them back with kaas restore %s --topic, or use a new directory", t.target)
-	}
 	return fmt.Sprintf("get them back with kaas restore %s --topic, or replace them with kaas backup --full %[1]s", t.target)
 }
 
@@ -187,6 +187,17 @@ func (t *ledger) beginsWithUnsaved(ctx context.Context, e bucket.Extent, g *open
 func (t *ledger) advanceEntry(p *tracked, began time.Time,
 	applyResults func(*tracked, []*bucket.Segment) []*bucket.Segment) {
 	l, old := p.log, cmp.Or(p.entry, new(bucket.Partition))
+	if p.awaitsGap() {
+		e := *old
+		e.Name, e.LogDir, e.LogStart = l.name, l.logDir, max(old.LogStart, t.logStart(p))
+		e.SetState(bucket.Current, 0, "")
+		p.cancelJob()
+		p.readAt, p.direct, p.due = began, false, false
+		if !sameEntry(&e, old) {
+			p.entry = &e
+		}
+		return
+	}
 	start, n := t.logStart(p), headLength(old.Segments, l.segments[0].Base)
 	tail, replaced := make([]*bucket.Segment, len(l.segments)), false
 	for i, g := range l.segments {
@@ -215,7 +226,7 @@ func (t *ledger) advanceEntry(p *tracked, began time.Time,
 		LogStart:     min(max(start, old.LogStart, segments[0].Base), end),
 		Acknowledged: min(max(old.Acknowledged, l.head.acknowledged, l.checkpoints.Acknowledged, l.checkpoints.Point), end),
 		Tiered:       t.isTiered(l, start),
-		Segments:     segments, Files: entryFiles(l, old, segments[0].Base), Appended: l.closingBatches(),
+		Segments:     segments, Files: p.withOwnGaps(entryFiles(l, old, segments[0].Base), segments), Appended: l.closingBatches(),
 	}
 	cleanedTo := min(max(l.head.cleanedTo, l.checkpoints.CleanedTo), active)
 	e.CleanedTo = l.cleanedIn(e, old.CleanedTo, cleanedTo)

@@ -40,6 +40,7 @@ type partitionLog struct {
 	failure  error // of the last read for this cut
 	halted   error // see guard
 
+	gaps   *partdir.Gaps      // nil until it is read
 	mirror *checkpoint.Mirror // what files has of kaas-mirror; nil: nothing
 }
 
@@ -187,7 +188,7 @@ func (l *partitionLog) pin(ctx context.Context) error {
 	if !sameSegments(plan.Segments, after.Segments, len(l.segments)) || slices.ContainsFunc(l.segments, l.replaced) {
 		return transient{fmt.Errorf("the segments of %s keep changing", l.path)}
 	}
-	l.pinned, l.plan = true, plan
+	l.pinned, l.plan, l.gaps = true, plan, new(plan.Gaps)
 	l.head = head{plan.Segments[0].Base, plan.LogStart, plan.CleanedTo, plan.EndFloor(), remoteOf(plan)}
 	return nil
 }

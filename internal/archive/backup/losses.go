@@ -62,17 +62,17 @@ func (t *taker) judgeAll(ctx context.Context) error {
 
 func (t *taker) judgeLog(ctx context.Context, p *tracked) (err error) {
 	l, e := p.log, p.entry
-	if e != nil && !e.TopicID.IsZero() && l.end() < e.End() {
-		return fmt.Errorf("%s ends at offset %d, but the backup in %s has it up to %d: the log directories "+
-			"are an older copy, or have lost records. The backup is unchanged; use a new directory",
-			l.name, l.end(), t.Dir, e.End())
-	}
-	if p.failure, err = t.judge(ctx, p); err != nil {
+	if p.failure, err = t.judge(ctx, p); err != nil || e == nil || p.awaitsGap() {
 		return err
 	}
-	if stateAfter(p.failure) == bucket.Diverged {
-		return fmt.Errorf("%s: the log directories are an older copy, or have lost records: %w. "+
-			"The backup is unchanged", l.name, p.failure)
+	switch topic, _, _ := layout.ParsePartitionDir(l.name); topic {
+	case offsetsTopic, transactionsTopic, sharesTopic:
+		return nil // it begins at 0 again when its log directory is lost, and must not hold up the others
+	}
+	if !e.TopicID.IsZero() && l.end() < e.End() || stateAfter(p.failure) == bucket.Diverged {
+		return fmt.Errorf("%s ends at offset %d, and lacks records that the backup in %s has up to %d: the "+
+			"log directories are an older copy, or have lost records. The backup is unchanged; use a new directory",
+			l.name, l.end(), t.Dir, e.End())
 	}
 	return nil
 }
@@ -85,6 +85,9 @@ func (t *taker) readLosses() (map[absence.Log][]absence.Range, error) {
 		p := t.tracked[l.name]
 		if p.entry == nil {
 			return nil
+		}
+		if err := l.readGaps(); err != nil {
+			return err
 		}
 		lost, err := checkpoint.ReadLost(l.fs(), l.path, p.entry.End())
 		lacking := lostIn(p.entry).Ranges

@@ -271,7 +271,7 @@ func (t *term) cut(ctx context.Context) (err error) {
 	// Recovery notes a loss before it changes the log.
 	if lost, err := t.notes.Lost(); err != nil {
 		return err
-	} else if !maps.EqualFunc(lost, t.lost, slices.Equal) {
+	} else if !maps.EqualFunc(lost, t.lost, slices.Equal) || t.aimsBelowLoss() {
 		return errRecovering
 	}
 	if err := t.namePinned(ctx); err != nil {
@@ -341,7 +341,7 @@ func (t *term) readResources(ctx context.Context) {
 // fresh returns the logs that the cut has as they are on the volume.
 func (t *term) fresh() (logs []*partitionLog) {
 	for _, l := range t.sortedLogs() {
-		if t.tracked[l.name].failure == nil {
+		if p := t.tracked[l.name]; p.failure == nil && !p.awaitsGap() {
 			logs = append(logs, l)
 		}
 	}

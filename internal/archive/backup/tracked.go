@@ -176,7 +176,9 @@ func (t *ledger) lostOf(p *tracked) (ranges []absence.Range) {
 	if p.entry == nil {
 		return nil
 	}
-	for _, r := range t.lost[p.noted()] {
+	all := slices.Concat(t.lost[p.noted()], p.lostInGaps())
+	slices.SortStableFunc(all, func(a, b absence.Range) int { return cmp.Compare(a.To, b.To) })
+	for _, r := range all {
 		if n := headLength(p.entry.Segments, r.To); n > 0 && r.From < p.entry.Segments[n-1].End && r.To > p.entry.LogStart {
 			ranges = append(ranges, r)
 		}
@@ -211,6 +213,8 @@ func (t *ledger) lostRemedy(p *tracked, r absence.Range) string {
 	giveUp := "give them up by removing " + t.notes.LostPath(p.noted(), r)
 	if t.directory {
 		giveUp = "use a new directory"
+	} else if !slices.Contains(t.lost[p.noted()], r) { // a gap has no note
+		giveUp = "give them up with kaas topics trim"
 	}
 	return fmt.Sprintf("get them back with kaas doctor --repair --from %s, or %s", t.target, giveUp)
 }
@@ -237,6 +241,9 @@ func (t *term) prepareLog(p *tracked) error {
 	l := p.log
 	if p.job != nil && errors.Is(p.job.failure(), contain.ErrPanic) {
 		return p.job.failure()
+	}
+	if err := l.readGaps(); err != nil {
+		return err
 	}
 	if p.direct && t.uploadDirectly(p) {
 		return errFirstUpload
