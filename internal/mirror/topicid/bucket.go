@@ -35,8 +35,8 @@ func (b Bucket) release(id meta.UUID, used bool, volumeFree time.Time) error {
 		return err
 	}
 	if b.Committed == nil {
-		if purged { // only a volume that has been backed up to a bucket has such notes
-			return fmt.Errorf("%w: a bucket of kaas backup may have records with it", errTaken)
+		if purged { // only a volume that has been backed up has such notes
+			return fmt.Errorf("%w: a target of kaas backup may have records with it", errTaken)
 		}
 		return nil
 	}
