@@ -81,7 +81,7 @@ var generalKeys = []Key{
 	{Name: "delete.topic.enable", Type: Boolean, Default: "true",
 		Doc: "Whether topics can be deleted, through the admin API or by removing their manifests."},
 	{Name: "topic.trash.retention.ms", Type: Long, Default: "86400000", check: atLeast(-1), OwnKey: true,
-		Doc: "How long the records and committed offsets of a topic stay in the trash after its manifest was removed, in milliseconds; -1 is no limit. The oldest entries are purged earlier when their volume is short of space. DeleteTopics does not use the trash."},
+		Doc: "How long the records and committed offsets of a topic stay in the trash after its manifest was removed, in milliseconds; -1 is no limit. DeleteTopics does not use the trash."},
 	{Name: "controller.unstable.allow.internal.coordinator.partition.increase", Type: Boolean, Default: "false", OwnKey: true, Internal: true,
 		Doc: "Whether CreatePartitions or a resource may grow internal topics. That moves groups to other coordinators and loses their offsets."},
 
