@@ -127,6 +127,29 @@ func TestTakeoverWaitsForALostJournal(t *testing.T) {
 	}
 }
 
+// The blocks behind a damaged one have acknowledged records, whose offsets nothing else names.
+func TestDamagedJournalLeavesAGap(t *testing.T) {
+	t.Parallel()
+	for _, takeover := range []bool{false, true} {
+		volume := t.TempDir()
+		dir := filepath.Join(volume, "a")
+		h := killedWithJournal(t, incarnationOptions(vfs.OS, dir))
+		name := filepath.Join(dir, journal.Names[0])
+		content, err := os.ReadFile(name)
+		succeed(t, err)
+		content[journal.Alignment+60] ^= 1
+		succeed(t, os.WriteFile(name, content, 0o644))
+		var p *Partition
+		if takeover {
+			p, _ = incarnation(t, vfs.OS, filepath.Join(volume, "b")).takeOver(dir, 1)
+		} else {
+			h.open()
+			p = h.partition("t")
+		}
+		putBehindGap(t, p, keyed(0, 1000, "a=1"))
+	}
+}
+
 func TestStartRefusesAnotherJournal(t *testing.T) {
 	t.Parallel()
 	h := killedWithJournal(t)

@@ -74,6 +74,8 @@ type Source struct {
 	lastState *volume.State // immutable; nil: not read yet
 	// +checklocks:stateMu
 	loss *journal.Loss // found with lastState
+	// +checklocks:stateMu
+	damaged bool // a block of that journal is damaged, and hides later ones
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -117,8 +119,24 @@ func (s *Source) readState(outdated *volume.State) (*volume.State, error) {
 	if s.loss, err = volume.FindJournalLoss(s.fs, s.dir, state.Journal); err != nil {
 		s.logger.Warn("cannot check whether the commit journal is complete", "dir", s.dir, "error", err)
 	}
+	s.damaged = false
+	if state.Journal != nil && state.Journal.Torn {
+		name, position, err := journal.FindUnreachable(s.fs, s.dir)
+		if err != nil {
+			s.logger.Warn("cannot check the rest of the commit journal", "dir", s.dir, "error", err)
+		} else if s.damaged = name != ""; s.damaged {
+			s.logger.Error("a block of the commit journal is damaged: the newest records may be lost",
+				"file", name, "before", position)
+		}
+	}
 	s.lastState = &state
 	return s.lastState, nil
+}
+
+func (s *Source) journalIsDamaged() bool {
+	s.stateMu.Lock()
+	defer s.stateMu.Unlock()
+	return s.damaged
 }
 
 // checkJournal refuses a journal that was deleted or cut short. That matters only for a partition in

@@ -266,6 +266,11 @@ func (st *staging) build(o original) error {
 	if err := st.writeMetadata(o); err != nil {
 		return err
 	}
+	if o.inPlace && st.journalIsDamaged() {
+		if err := partdir.NoteGap(st.fs, st.path, st.Key.Topic); err != nil {
+			return err
+		}
+	}
 	if err := st.write(layout.HandoverName, st.handover.Encode()); err != nil {
 		return err
 	}
