@@ -237,6 +237,7 @@ func (b *broker) awaitSync() *report.Report {
 
 func (b *broker) promote(topic string) report.Partition {
 	b.t.Helper()
+	b.set(topic, "mirror.promotion.planned=true")
 	b.set(topic, "mirror.state=promoted")
 	return b.awaitState(topic, 0, report.Promoted, "")
 }

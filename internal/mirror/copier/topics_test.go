@@ -62,7 +62,7 @@ func TestSettingsAndPartitionsAreCopied(t *testing.T) {
 	p.copy.awaitSync()
 	p.source.set("t", "retention.bytes=8")
 	p.copy.awaitSync()
-	want["mirror.state"] = "promoted"
+	want["mirror.state"], want["mirror.promotion.planned"] = "promoted", "true"
 	expect()
 
 	reads := []kmsg.Key{
