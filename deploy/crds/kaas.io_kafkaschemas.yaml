@@ -68,6 +68,13 @@ spec:
                 - FULL
                 - FULL_TRANSITIVE
                 type: string
+              compatibilityPolicy:
+                description: LENIENT also accepts changes that alter values. If omitted,
+                  the policy stays as it is.
+                enum:
+                - STRICT
+                - LENIENT
+                type: string
               references:
                 description: The schemas that this one imports. It is registered once
                   they are.
