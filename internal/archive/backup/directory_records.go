@@ -46,7 +46,8 @@ func (d *directoryRecords) replace(e bucket.Extent, c chunk) {
 
 // has reports whether an extent's file exists with its size.
 func (d *directoryRecords) has(e bucket.Extent) bool {
-	return d.store.has(segment{Chunks: []chunk{d.chunk(e)}})
+	info, err := d.store.fs.Stat(d.store.path(chunksName, d.chunk(e).Name))
+	return err == nil && info.SizeBytes == e.SizeBytes
 }
 
 // write stores what read delivers. After an error of read, the chunk has what came before it.
@@ -59,7 +60,7 @@ func (d *directoryRecords) write(ctx context.Context, m *meter,
 		}
 		return m.add(ctx, len(batches))
 	})
-	if finishErr := w.finish(new(segment)); finishErr != nil {
+	if finishErr := w.finish(); finishErr != nil {
 		return chunk{}, finishErr
 	}
 	return w.chunk, err

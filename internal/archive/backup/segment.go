@@ -164,18 +164,3 @@ func (g *openSegment) readUnsaved(ctx context.Context, use func(batches []byte) 
 	}
 	return nil
 }
-
-// copyChunk stores what read delivers as one more chunk.
-func (g *openSegment) copyChunk(ctx context.Context, s *store, m *meter, read func(use func([]byte) error) error) error {
-	w := &chunkWriter{store: s}
-	err := read(func(batches []byte) error {
-		if err := w.write(batches); err != nil {
-			return err
-		}
-		return m.add(ctx, len(batches))
-	})
-	if finishErr := w.finish(&g.segment); finishErr != nil {
-		return finishErr
-	}
-	return err
-}

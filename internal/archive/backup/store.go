@@ -242,16 +242,6 @@ func (s *store) sweep(prefix string) error {
 	return err
 }
 
-// has reports whether the chunks of a segment exist with their sizes.
-func (s *store) has(g segment) bool {
-	for _, c := range g.Chunks {
-		if e, err := s.fs.Stat(s.path(chunksName, c.Name)); err != nil || e.SizeBytes != c.SizeBytes {
-			return false
-		}
-	}
-	return true
-}
-
 // chunkWriter creates its file at the first write.
 type chunkWriter struct {
 	chunk
@@ -272,12 +262,11 @@ func (w *chunkWriter) write(p []byte) (err error) {
 	return err
 }
 
-// finish syncs what was written and adds it to a segment.
-func (w *chunkWriter) finish(g *segment) error {
+// finish syncs what was written.
+func (w *chunkWriter) finish() error {
 	if w.file == nil {
 		return nil
 	}
-	g.Chunks = append(g.Chunks[:len(g.Chunks):len(g.Chunks)], w.chunk)
 	return errors.Join(w.file.Datasync(), w.file.Close())
 }
 
