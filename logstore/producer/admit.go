@@ -3,8 +3,10 @@ package producer
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/limits"
 )
 
 // ErrNoMemory refuses the first batch of a producer or a transaction in a partition. It may be
@@ -21,7 +23,7 @@ const (
 	poolForgets, partitionForgets = 7, 10
 	// Above these, clients that ask for many producer ids are slowed down.
 	poolIsShort, partitionIsShort = 8, 12
-	// Above poolPrefersSmall, partitions with more than the average refuse new producers.
+	// Above poolPrefersSmall, only small partitions take new producers.
 	poolPrefersSmall = 11
 	// Above these, new producers are refused.
 	poolIsFull, partitionIsFull = 12, 16
@@ -113,7 +115,7 @@ func (s *States) admits(v batch.View) bool {
 		// reorder its records, because nobody knows the sequence at which it goes on.
 		return !s.beyond(ceilingIsFull, partitionRefusesUnknown) && !s.refused.covers(id, p.nowMs())
 	}
-	if s.isFull(packableBytes) {
+	if s.isFull(packableBytes) && !s.takeSpare() {
 		s.refused.add(id, p.nowMs())
 		return false
 	}
@@ -134,8 +136,26 @@ func (s *States) isFull(packableBytes int64) bool {
 	if s.pool.busyBytes() > s.pool.share.CeilingBytes() {
 		return true // Packing frees nothing while snapshots wait for a slow volume.
 	}
-	halfAverage := allBytes / max(s.pool.holderCount.Load(), 1) / 2
-	return allBytes > mark(packableBytes, poolPrefersSmall) && s.chargedPackedBytes > halfAverage
+	return allBytes > mark(packableBytes, poolPrefersSmall) && !s.isSmall()
+}
+
+// isSmall says that the partition has at most half of the average of those with packed producers.
+func (s *States) isSmall() bool {
+	return s.chargedPackedBytes <= s.pool.packedBytes.Load()/max(s.pool.holderCount.Load(), 1)/2
+}
+
+// takeSpare lets a small partition have a new producer although the pool is full, as it is when
+// other state has grown after a flood. The rate keeps these within a quarter of the planned share.
+func (s *States) takeSpare() bool {
+	if !s.isSmall() || s.beyond(ceilingIsFull, partitionIsFull) {
+		return false
+	}
+	p := s.pool
+	if second := p.nowMs() / 1000; p.spareSecond.Swap(second) != second {
+		p.spareTaken.Store(0)
+	}
+	perSecond := p.share.PlannedBytes() / 4 / packedEntryBytes / int64(limits.ProducerRetry/time.Second)
+	return p.spareTaken.Add(1) <= perSecond
 }
 
 // beyond reports whether either mark is passed.

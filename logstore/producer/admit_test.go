@@ -166,6 +166,18 @@ func TestOtherStateDoesNotDisplaceProducers(t *testing.T) {
 		t.Errorf("beside full groups: %+v", u)
 	}
 	c.must(jobs[0], 0, 0, true)
+
+	// The pool is full now, and only a partition beside the flood gets some new producers.
+	if _, err := c.send(jobs[0], 5000, 0); !errors.Is(err, ErrNoMemory) {
+		t.Errorf("a new producer of the flood: %v", err)
+	}
+	other, first := c.join(New()), c.nextID
+	c.fill(other)
+	if admitted := c.nextID - first - 1; admitted < 10 || admitted > 100 {
+		t.Errorf("another partition got %d producers at once", admitted)
+	}
+	c.pass(time.Second)
+	c.must(other, c.nextID, 0, false)
 }
 
 func TestClosedTimeIsNoSilence(t *testing.T) {

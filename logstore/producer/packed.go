@@ -13,6 +13,8 @@ import (
 const (
 	// blockEntries is how many producers a block has at most. A lookup decodes half of them.
 	blockEntries = 32
+	// packedEntryBytes is about what a producer with one batch takes.
+	packedEntryBytes = 11
 	// blockHeaderBytes is the size of a block without its data.
 	blockHeaderBytes = 48
 	// blocksAtOnce is how many blocks are rewritten before appends get the partition's lock, and
@@ -21,7 +23,7 @@ const (
 	headersAtOnce = 4096
 )
 
-// packed has idle producers in about 11 bytes each, without losing anything of their entries. None
+// packed has idle producers in a few bytes each, without losing anything of their entries. None
 // has an open transaction. The form exists only in memory.
 //
 // The data of a block never changes, so a copy of the list of blocks is a snapshot.
@@ -260,6 +262,10 @@ func (p *packed) load(entries []entry) {
 }
 
 func (p *packed) insert(i int, entries []entry) {
+	if n := len(p.blocks); n == cap(p.blocks) {
+		// The partitions of a flood grow in step, so doubling would leap over the pool's marks.
+		p.blocks = append(make([]block, 0, n+n/8+1), p.blocks...)
+	}
 	p.blocks = slices.Insert(p.blocks, i, block{})
 	p.replace(i, entries)
 }
