@@ -264,7 +264,7 @@ func (p *packed) load(entries []entry) {
 func (p *packed) insert(i int, entries []entry) {
 	if n := len(p.blocks); n == cap(p.blocks) {
 		// The partitions of a flood grow in step, so doubling would leap over the pool's marks.
-		p.blocks = append(make([]block, 0, n+n/8+1), p.blocks...)
+		p.blocks = append(slices.Grow([]block(nil), n+n/8+1), p.blocks...)
 	}
 	p.blocks = slices.Insert(p.blocks, i, block{})
 	p.replace(i, entries)

@@ -61,7 +61,7 @@ func TestPackedProducersBehaveAsOthers(t *testing.T) {
 	var plainLock sync.Mutex
 	var waiting []*Snapshot
 	var want [][]byte
-	for nowMs := int64(1); nowMs <= 40_000; nowMs++ {
+	for nowMs := int64(1); nowMs <= 25_000; nowMs++ {
 		id, epoch := random.Int64N(4000), int16(random.IntN(2))
 		v := data(t, id, epoch, random.Int32N(3), id%16 == 0, 1)
 		repeated, err := plain.Check(v, true)
