@@ -10,7 +10,7 @@ import (
 // not written since the log's last gap, which ends at resumeAt, and has gone on without the log.
 // Refusing the batch would bring nothing back, and librdkafka would end the producer.
 func (s *States) FollowsLoss(v batch.View, resumeAt int64) bool {
-	e := s.byID[v.ProducerID()]
+	e := s.known(v.ProducerID())
 	if e == nil || e.count == 0 || e.txnFirstOffset >= 0 || v.IsTransactional() {
 		return false
 	}
