@@ -123,6 +123,9 @@ func (a *Append) admitCopied() error {
 	if v.BaseOffset() != l.End() {
 		return fmt.Errorf("%w: it is %d, not %d", ErrEndMoved, l.End(), v.BaseOffset())
 	}
+	if err := l.producers.CheckCopiedMemory(a.Records); err != nil {
+		return err
+	}
 	l.markers = l.markers[:0]
 	if v.IsControl() && v.HasProducerID() {
 		m, err := producer.ParseMarker(v)
