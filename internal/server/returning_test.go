@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,6 +79,17 @@ func (c *checkout) removeToTrash() {
 func (c *checkout) mustBeBack() {
 	c.t.Helper()
 	c.rescan()
+	// A topic that changes its resource is away for a moment. Events keep their order, so that is over
+	// once a later topic is served.
+	testutil.Await(c.t, "a resource has the topic", func() bool {
+		objects, _, err := c.resources.List(c.t.Context(), meta.KindTopic)
+		testutil.Must(c.t, err)
+		return slices.ContainsFunc(objects, func(object meta.Object) bool {
+			inForce, ok := object.(*meta.KafkaTopic).InForce()
+			return ok && inForce.ID == c.id
+		})
+	})
+	c.fill("later-"+meta.NewUUID().String(), 0, nil)
 	c.awaitTopic("orders", c.id, 3)
 	testutil.Await(c.t, "the offset is back and the trash is empty", func() bool {
 		return c.committed("orders") == 2 && c.trash.Len() == 0

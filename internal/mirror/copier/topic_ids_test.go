@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,12 +70,11 @@ func TestCopyLeavesItsIDToTheTrash(t *testing.T) {
 	testutil.Await(t, "the trash has the old record", func() bool {
 		logs, err := filepath.Glob(filepath.Join(p.copy.dir, "t-0.*-stray", "*.log"))
 		must(t, err)
-		if len(logs) != 1 {
-			return false
-		}
-		content, err := os.ReadFile(logs[0])
-		must(t, err)
-		return strings.Contains(string(content), "only here")
+		return slices.ContainsFunc(logs, func(path string) bool { // a gap begins a new segment
+			content, err := os.ReadFile(path)
+			must(t, err)
+			return strings.Contains(string(content), "only here")
+		})
 	})
 }
 
