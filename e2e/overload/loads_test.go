@@ -134,6 +134,8 @@ func (r *run) idleConsumers() {
 
 func (r *run) producerForEachJob() {
 	r.producers = r.units(r.plan.Producers, jobPartitions*producerEntryBytes)
+	// Packed, these take a third of the planned size. From a half, they would get one id a second.
+	r.producers = min(r.producers, 6*r.plan.Producers.PlannedBytes()/(jobPartitions*producerEntryBytes))
 	r.jobs("new producer", r.producers, func(c client, _ int64) error {
 		id, err := c.initProducer(nil)
 		if err == nil {
