@@ -3,7 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/partdir"
+	"kaas/internal/base/offsetgap"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 )
@@ -28,7 +28,7 @@ func answerLost(log *logstore.Partition, answer *kmsg.ListOffsetsResponseTopicPa
 func answerGaps(log *logstore.Partition, asked *kmsg.ListOffsetsRequestTopicPartition,
 	answer *kmsg.ListOffsetsResponseTopicPartition) {
 	asked.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag == partdir.GapsTag {
+		if tag == offsetgap.Tag {
 			answer.UnknownTags.Set(tag, log.Gaps().Encode())
 		}
 	})

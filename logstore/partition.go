@@ -3,7 +3,7 @@ package logstore
 import (
 	"sync/atomic"
 
-	"kaas/internal/base/partdir"
+	"kaas/internal/base/offsetgap"
 	"kaas/internal/storage/compaction"
 	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/tier"
@@ -81,7 +81,7 @@ func (p *Partition) DurableOffset() int64 { return p.log.Durable() }
 func (p *Partition) SizeBytes() int64 { return p.log.SizeBytes() }
 
 // Gaps are the offsets that were left unused after losses.
-func (p *Partition) Gaps() partdir.Gaps { return p.log.Gaps() }
+func (p *Partition) Gaps() offsetgap.List { return p.log.Gaps().List() }
 
 // InRange reports whether a consumer may have this position: it is in the log or at its end, or in a
 // gap whose end the log start has not passed. A consumer that comes from the source of a copy may

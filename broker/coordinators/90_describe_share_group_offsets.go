@@ -12,7 +12,7 @@ import (
 	"kaas/coord"
 	"kaas/group"
 	"kaas/internal/base/contain"
-	"kaas/internal/base/partdir"
+	"kaas/internal/base/offsetgap"
 	"kaas/internal/service/lag"
 	"kaas/internal/share/sharestate"
 )
@@ -186,7 +186,7 @@ func (c *Coordinators) answerShareOffsets(r *codec.Request, response *kmsg.Descr
 	}
 	submitted := c.submitWork(codec.Guarded(r, c.logger, func(r *codec.Request) {
 		backlogs := c.backlogs(positions)
-		if slices.ContainsFunc(backlogs, func(b lag.Backlog) bool { return partdir.MayFollowGap(b.HighWatermark) }) {
+		if slices.ContainsFunc(backlogs, func(b lag.Backlog) bool { return offsetgap.MayFollow(b.HighWatermark) }) {
 			for i := range positions { // only now is it worth the reads
 				positions[i].Offset = started[i].state.StartOffset
 			}

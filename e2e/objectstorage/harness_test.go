@@ -24,7 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/process"
-	"kaas/internal/base/partdir"
+	"kaas/internal/base/offsetgap"
 	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/s3env"
 	"kaas/internal/testkit/testutil"
@@ -230,13 +230,13 @@ const latest, earliest, earliestLocal = -1, -2, -4
 
 // gaps are those that restores and forced promotions have left. The helpers here number the records
 // without them.
-func (b *site) gaps(topic string) (gaps partdir.Gaps) {
+func (b *site) gaps(topic string) (gaps offsetgap.List) {
 	b.t.Helper()
 	client := b.client()
 	defer client.Close()
 	asked := kmsg.NewListOffsetsRequestTopicPartition()
 	asked.Timestamp = latest
-	asked.UnknownTags.Set(partdir.GapsTag, nil)
+	asked.UnknownTags.Set(offsetgap.Tag, nil)
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
 	testutil.Eventually(b.t, func() error {
@@ -245,15 +245,15 @@ func (b *site) gaps(topic string) (gaps partdir.Gaps) {
 			return err
 		}
 		answer := response.Topics[0].Partitions[0]
-		answer.UnknownTags.Each(func(_ uint32, content []byte) { gaps, err = partdir.DecodeGaps(content) })
+		answer.UnknownTags.Each(func(_ uint32, content []byte) { gaps, err = offsetgap.Decode(content) })
 		return errors.Join(err, kerr.ErrorForCode(answer.ErrorCode))
 	})
 	return gaps
 }
 
 // offsetOf returns the offset of the record with a number.
-func offsetOf(gaps partdir.Gaps, number int64) int64 {
-	for _, r := range gaps.Ranges {
+func offsetOf(gaps offsetgap.List, number int64) int64 {
+	for _, r := range gaps {
 		if number >= r.From {
 			number += r.To - r.From
 		}
@@ -273,7 +273,7 @@ func (b *site) offset(topic string, timestamp int64) (offset int64) {
 		offset = listed[topic][0].Offset
 		return listed.Error()
 	})
-	if partdir.MayFollowGap(offset) {
+	if offsetgap.MayFollow(offset) {
 		offset -= b.gaps(topic).Count(0, offset)
 	}
 	return offset

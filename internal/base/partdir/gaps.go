@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/offsetgap"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 )
@@ -27,17 +28,13 @@ import (
 // GapsName is the file of a partition that has gaps.
 const GapsName = "kaas-gaps"
 
-// GapsTag is the tagged field with which a partition of a ListOffsets request asks for that file, and
-// in which the response has it.
-const GapsTag = 0x6b62
-
 const (
 	// gapOffsetsPerMs is how fast the ends of gaps advance. A partition that takes fewer records,
 	// on average since its last gap, stays below the next one. Offsets reach 2^53, from where
 	// JavaScript cannot tell them apart, in 2089.
 	gapOffsetsPerMs = 1 << 12
 	// The ends of gaps lie between these two, whatever the clock says.
-	firstGapEnd = 1 << 48
+	firstGapEnd = offsetgap.FirstEnd
 	lastGapEnd  = 1<<53 - 1<<48
 	// blindGapOffsets is the least size of a gap in a log that is ahead of the clock.
 	blindGapOffsets = 1 << 40
@@ -56,11 +53,8 @@ type Gaps struct {
 	Ranges []Range
 }
 
-// MayFollowGap reports whether an offset is large enough to lie behind the gap of a loss.
-func MayFollowGap(offset int64) bool { return offset >= firstGapEnd }
-
 // EndsGap reports whether a gap may end at an offset. It lets a mirror tell one from compaction.
-func EndsGap(offset int64) bool { return MayFollowGap(offset) && offset%gapOffsetsPerMs == 0 }
+func EndsGap(offset int64) bool { return offset >= firstGapEnd && offset%gapOffsetsPerMs == 0 }
 
 // gapEnd goes by the clock, so that it is also above what any other copy of the log has reached,
 // such as an earlier restore of the same backup.
@@ -147,12 +141,12 @@ func (g Gaps) Outside(from, to int64) (parts []Range) {
 	return parts
 }
 
-// Count returns how many of the offsets [from, to) are in gaps.
-func (g Gaps) Count(from, to int64) (count int64) {
+// List returns the ranges.
+func (g Gaps) List() (list offsetgap.List) {
 	for _, r := range g.Ranges {
-		count += max(min(r.To, to)-max(r.From, from), 0)
+		list = append(list, offsetgap.Range{From: r.From, To: r.To})
 	}
-	return count
+	return list
 }
 
 // Encode returns the contents of the file.

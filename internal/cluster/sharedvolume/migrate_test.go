@@ -93,11 +93,17 @@ func endOffsets(t *testing.T, dirs []string, node int32) map[string]int64 {
 
 func checkMigrated(t *testing.T, p *Pool, ends map[string]int64, producerID int64) {
 	t.Helper()
+	checkMigratedIn(t, p, ends, producerID, 0)
+}
+
+// checkMigratedIn is given the leader epoch of orders-0.
+func checkMigratedIn(t *testing.T, p *Pool, ends map[string]int64, producerID int64, ordersEpoch int32) {
+	t.Helper()
 	held := func(epoch int32, volume string) assignment.Partition {
 		return assignment.Partition{Holder: 1, Epoch: epoch, Created: true, Target: oldNode, Preferred: oldNode, Volume: volume}
 	}
 	want := map[meta.UUID]*assignment.Topic{
-		ordersID:  {ID: ordersID, Name: "orders", Phase: assignment.Active, Partitions: []assignment.Partition{held(0, "kafka"), held(4, "kafka.2")}},
+		ordersID:  {ID: ordersID, Name: "orders", Phase: assignment.Active, Partitions: []assignment.Partition{held(ordersEpoch, "kafka"), held(4, "kafka.2")}},
 		strayID:   {ID: strayID, Name: "stray", Phase: assignment.Trashed, Partitions: []assignment.Partition{held(2, "kafka")}},
 		trashedID: {ID: trashedID, Name: longName, Phase: assignment.Trashed, Partitions: []assignment.Partition{held(0, "kafka.2")}},
 	}
@@ -283,7 +289,12 @@ func TestLostPartitionKeepsItsOffsets(t *testing.T) {
 	producerID := writePlain(t, dirs)
 	ends := endOffsets(t, dirs, oldNode)
 	testutil.Must(t, os.RemoveAll(dirs[0]+"/orders-0"))
-	checkMigrated(t, openPool(t, Options{Dirs: dirs}), ends, producerID)
+	p := openPool(t, Options{Dirs: dirs})
+	epoch := p.Log().Current().Topics[ordersID].Partitions[0].Epoch
+	if epoch == 0 {
+		t.Error("the lost partition has kept its leader epoch")
+	}
+	checkMigratedIn(t, p, ends, producerID, epoch)
 }
 
 func unpack(t *testing.T, archive string) string {

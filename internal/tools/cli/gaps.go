@@ -7,18 +7,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/partdir"
+	"kaas/internal/base/offsetgap"
 )
 
 // gapsOf returns the gaps in the offsets of the partitions with these ends, which are no lag. It
 // asks only for those whose end shows that they may have one. Kafka reports none.
-func (s *Session) gapsOf(ctx context.Context, ends places) (map[topicPartition]partdir.Gaps, error) {
+func (s *Session) gapsOf(ctx context.Context, ends places) (map[topicPartition]offsetgap.List, error) {
 	asked := map[string][]kmsg.ListOffsetsRequestTopicPartition{}
 	for at, end := range ends {
-		if partdir.MayFollowGap(end) {
+		if offsetgap.MayFollow(end) {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
 			p.Partition, p.Timestamp = at.partition, -1
-			p.UnknownTags.Set(partdir.GapsTag, nil)
+			p.UnknownTags.Set(offsetgap.Tag, nil)
 			asked[at.topic] = append(asked[at.topic], p)
 		}
 	}
@@ -33,15 +33,15 @@ func (s *Session) gapsOf(ctx context.Context, ends places) (map[topicPartition]p
 	if err != nil {
 		return nil, err
 	}
-	gaps := map[topicPartition]partdir.Gaps{}
+	gaps := map[topicPartition]offsetgap.List{}
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
 			if refused := kerr.ErrorForCode(p.ErrorCode); refused != nil {
 				err = errors.Join(err, partitionFailure(t.Topic, p.Partition, refused))
 			}
 			p.UnknownTags.Each(func(tag uint32, content []byte) {
-				if tag == partdir.GapsTag {
-					found, decodeErr := partdir.DecodeGaps(content)
+				if tag == offsetgap.Tag {
+					found, decodeErr := offsetgap.Decode(content)
 					gaps[topicPartition{t.Topic, p.Partition}], err = found, errors.Join(err, decodeErr)
 				}
 			})

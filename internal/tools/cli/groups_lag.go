@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/partdir"
+	"kaas/internal/base/offsetgap"
 )
 
 // listedGroup has no lag if a part of it is not known.
@@ -19,7 +19,7 @@ type listedGroup struct {
 }
 
 // lagAt is a partition's lag. A share group's is reported by the broker.
-func lagAt(offset, end int64, gaps partdir.Gaps, reported *int64) int64 {
+func lagAt(offset, end int64, gaps offsetgap.List, reported *int64) int64 {
 	return *cmp.Or(reported, new(max(end-offset-gaps.Count(offset, end), 0)))
 }
 
