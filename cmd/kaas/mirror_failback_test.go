@@ -3,11 +3,11 @@
 package main
 
 import (
-	"strconv"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 

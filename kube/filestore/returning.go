@@ -56,8 +56,7 @@ func (s *Store) correctStatus(topic *meta.KafkaTopic) {
 		return // it was in force until the stop
 	}
 	hasOther := !last.TopicID.IsZero()
-	isGone := func() bool { return s.options.Records.Complete() && !s.restorable(name, id) }
-	if known && hasOther || (known || hasOther) && isGone() {
+	if known && hasOther || (known || hasOther) && s.options.Records.Complete() && !s.restorable(name, id) {
 		topic.Status = meta.KafkaTopicStatus{}
 	}
 }

@@ -63,6 +63,8 @@ func TestShareCoversTheHeap(t *testing.T) {
 	for _, s := range all {
 		s.Leave()
 	}
+	p.holdersMu.Lock()
+	defer p.holdersMu.Unlock()
 	if p.share.UsedBytes() != 0 || len(p.holders) != 0 || p.idle.Load() != 0 {
 		t.Errorf("%d stay counted, %d as idle", p.used(), p.idle.Load())
 	}

@@ -56,8 +56,9 @@ func (c *Cache) syncObjects(kind meta.Kind, objects []meta.Object) {
 // applyObjects takes the deletion of these survivors for a loss.
 // +checklocks:c.writeMu
 func (c *Cache) applyObjects(kind meta.Kind, events []meta.Event, survivors map[string]bool) {
+	tornDown := c.topics.tornDown
 	c.changeObjects(kind, events, func(name string) cause {
-		if c.topics.tornDown || survivors[name] {
+		if tornDown || survivors[name] {
 			return causeMissing
 		}
 		return causeRemoved

@@ -75,10 +75,10 @@ func (a *Append) openGap() (*segment.Segment, error) {
 		v := batch.View(recovery.EmptyBatch(l.End(), l.End()+1, a.LeaderEpoch))
 		v.SetMaxTimestamp(max(a.Info.MaxTimestamp-1, 1)) // 0 would mark lost records
 		filler := Append{Records: v, LeaderEpoch: a.LeaderEpoch, Config: a.Config, NowMs: a.NowMs, log: l}
-		if err := filler.write(old); err != nil {
+		if err := filler.write(old); err != nil { // +checklocksignore: filler.log is a.log
 			return nil, err
 		}
-		filler.apply(old)
+		filler.apply(old) // +checklocksignore
 	}
 	g, err := l.rollTo(l.resumeAt, old, a.NowMs)
 	l.Env.Committer.Enqueue(&l.commits.Task) // also if the append fails from here on

@@ -1,7 +1,6 @@
 package mirrored
 
 import (
-
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
 	"kaas/internal/storage/locallog"
