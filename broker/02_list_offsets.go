@@ -198,6 +198,7 @@ func (l *listOffsets) lookup(topic string, asked *kmsg.ListOffsetsRequestTopicPa
 		answerGaps(log, asked, answer)
 	case timestampEarliest:
 		answerOffset(log, log.LogStartOffset(), answer)
+		answerGaps(log, asked, answer)
 		if l.withLost {
 			return answerLost(log, answer)
 		}

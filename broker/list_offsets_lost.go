@@ -24,7 +24,7 @@ func answerLost(log *logstore.Partition, answer *kmsg.ListOffsetsResponseTopicPa
 	return err
 }
 
-// answerGaps tells a partition's gaps to a kaas command that asks, so that it counts none as lag.
+// answerGaps tells a partition's gaps to a kaas command, which counts none as lag, or to a mirror.
 func answerGaps(log *logstore.Partition, asked *kmsg.ListOffsetsRequestTopicPartition,
 	answer *kmsg.ListOffsetsResponseTopicPartition) {
 	asked.UnknownTags.Each(func(tag uint32, _ []byte) {

@@ -3,6 +3,7 @@ package mirrored
 import (
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
+	"kaas/internal/base/offsetgap"
 	"kaas/internal/storage/locallog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/producer"
@@ -22,6 +23,31 @@ func (c Copy) PlaceGap() error {
 		return nil
 	}
 	return edit.StoreGaps(l.Gaps().Placed(l.Start(), l.End(), l.Env.NowMs()))
+}
+
+// AdoptGap enters the last gap of the source if the copy ends in it. No batch shows that gap until
+// the source has a record behind it, and a promotion before then must not give out its offsets.
+func (c Copy) AdoptGap(source offsetgap.List) error {
+	l := c.log
+	if len(source) == 0 {
+		return nil
+	}
+	gap := source[len(source)-1]
+	if end := l.End(); end < gap.From || max(end, l.Gaps().ResumeAt()) >= gap.To {
+		return nil
+	}
+	if err := l.SyncAll(); err != nil { // the log must reach the gap after a power failure too
+		return err
+	}
+	edit, err := l.BeginEdit()
+	if err != nil {
+		return err
+	}
+	defer edit.End()
+	if !l.Mirror().Copying() {
+		return l.Wrap(locallog.ErrNotFollowing)
+	}
+	return edit.StoreGaps(l.Gaps().With(l.Start(), l.End(), gap.To))
 }
 
 // Promote makes a copy writable, for good. It may be repeated after an error or a crash.
