@@ -178,7 +178,7 @@ func TestUndoBringsShareStateBack(t *testing.T) {
 		s.configured = s.start(quickShareGroups...)
 		testutil.Must(t, s.askTrash(trash.Restore, "jobs"))
 		s.awaitTopic("jobs", r.Entry.ID(), 5)
-		s.mustWork(1, 4, 5)
+		s.mustWork(1, 4, s.gapEnd("jobs"))
 	})
 }
 
@@ -203,8 +203,7 @@ func TestRestoreHasTheShareStateOfItsCut(t *testing.T) {
 			_, err = backup.Restore(t.Context(), o)
 			testutil.Must(t, err)
 			c = startIn(t, o.LogDirs[0], quickShareGroups...)
-			gaps := c.store.Get("jobs", 0).Gaps()
-			c.mustWork(1, 4, gaps[0].To) // the job that it adds follows the gap
+			c.mustWork(1, 4, c.gapEnd("jobs")) // the job that it adds follows the gap
 		})
 	}
 }

@@ -28,6 +28,16 @@ func (c *configured) cutNow() time.Time {
 	return at
 }
 
+// gapEnd is the offset of the first record after the restore of a topic.
+func (c *configured) gapEnd(topic string) int64 {
+	c.t.Helper()
+	gaps := c.store.Get(topic, 0).Gaps()
+	if len(gaps) != 1 {
+		c.t.Fatalf("%s has the gaps %v, want one", topic, gaps)
+	}
+	return gaps[0].To
+}
+
 // mustReadCommitted reads a topic up to a record that it adds.
 func (c *configured) mustReadCommitted(topic, want string) {
 	c.t.Helper()
@@ -106,7 +116,7 @@ func TestUndoOfOneTopic(t *testing.T) {
 				testutil.Must(t, c.askTrash(action, r.Entry.ID().String()))
 				c.awaitTopic("orders", r.Entry.ID(), 5)
 				c.mustHaveCommitted("orders", 2)
-				c.mustReadCommitted("orders", "0:x 1:x 2:x 5:end ")
+				c.mustReadCommitted("orders", fmt.Sprintf("0:x 1:x 2:x %d:end ", c.gapEnd("orders")))
 				if retentionMs := c.store.Get("orders", 0).Config().RetentionMs; retentionMs != -1 || r.Entry.ID() == oldID {
 					t.Errorf("the topic has retention.ms %d and the id %s", retentionMs, r.Entry.ID())
 				}
@@ -116,10 +126,11 @@ func TestUndoOfOneTopic(t *testing.T) {
 			c.commit("orders", 6)
 			id := bringBack(trash.Replace)
 
+			end := c.gapEnd("orders") + 1
 			c.cutNow()
 			c.end()
 			c = start()
-			c.awaitTopic("orders", id, 6)
+			c.awaitTopic("orders", id, end)
 			c.mustHaveCommitted("orders", 2)
 			c.awaitTopic("other", otherID, 1)
 			c.mustHaveCommitted("other", 1)
@@ -128,7 +139,7 @@ func TestUndoOfOneTopic(t *testing.T) {
 			testutil.Must(t, err)
 			testutil.Must(t, c.askTrash(trash.Purge, r.Entry.ID().String()))
 			(&subject{configured: c}).awaitRows()
-			if c.cutNow(); backedUpEnd(t, store, "orders-0") != 6 || len(c.archiver.Load().Status().Stale) > 0 {
+			if c.cutNow(); backedUpEnd(t, store, "orders-0") != end || len(c.archiver.Load().Status().Stale) > 0 {
 				t.Errorf("the backup ends at %d with the status %+v", backedUpEnd(t, store, "orders-0"), c.archiver.Load().Status())
 			}
 		})
@@ -169,8 +180,8 @@ func TestUndoOfATieredTopicDownloadsNoClosedSegment(t *testing.T) {
 				}
 				testutil.Must(t, c.askTrash(action, r.Entry.ID().String()))
 				c.awaitTopic("orders", r.Entry.ID(), 3)
-				c.mustReadCommitted("orders", "0:x 1:x 2:x 3:end ")
-				awaitEviction(4)
+				c.mustReadCommitted("orders", fmt.Sprintf("0:x 1:x 2:x %d:end ", c.gapEnd("orders")))
+				awaitEviction(c.gapEnd("orders") + 1)
 			}
 			c.cutNow()
 			_, err = backup.Verify(t.Context(), backup.Options{Bucket: store})

@@ -78,7 +78,11 @@ func (c *Cache) lookFor(segments []remotelog.Segment, before part) (n int, _ par
 		}
 	}
 	began, width := time.Now(), min(tierConfirmRequests, c.bounds.prefetches)
-	for count := 1; n < len(segments) && time.Since(began) < tierConfirmTime; count = width {
+	// The segment before a gap is evicted only together with the next one.
+	goesOn := func() bool {
+		return time.Since(began) < tierConfirmTime || n > 0 && segments[n-1].EndOffset < segments[n].BaseOffset
+	}
+	for count := 1; n < len(segments) && goesOn(); count = width {
 		end := n
 		for sizeBytes := int64(0); end < min(n+count, len(segments)) && sizeBytes < tierConfirmBytes; end++ {
 			sizeBytes += segments[end].SizeBytes

@@ -129,7 +129,8 @@ func (e *Evictor) evictSeen(nowMs int64, seen []remotelog.Segment) (unseen []rem
 	if l.Remote().Lost() != nil {
 		return nil, nil
 	}
-	if next, permitted := e.archive.evictable(d.all[:min(d.count, len(d.all)-1)], d.stable, seen); permitted {
+	sealed := d.all[:withoutWaiting(l, d.all, min(d.count, len(d.all)-1))]
+	if next, permitted := e.archive.evictable(sealed, d.stable, seen); permitted {
 		if err := e.evict(edit, d.all[:next.Seen], next.Archived, d.high); err != nil {
 			return nil, err
 		}
@@ -185,8 +186,17 @@ func findDue(edit locallog.Edit, c *locallog.Config, nowMs int64) (d due, err er
 	return d, err
 }
 
+// withoutWaiting returns how many of the first n segments can go without a later one. The segment
+// before a gap is evicted only together with the one behind it.
+func withoutWaiting(l *locallog.Log, all []*segment.Segment, n int) int {
+	for n > 0 && l.Gaps().Before(all[n].BaseOffset) < all[n].BaseOffset {
+		n--
+	}
+	return n
+}
+
 // rollExpired seals an active segment that is due, so that the archiver uploads it. As in Kafka,
-// that waits until all segments before it have gone.
+// that waits until all segments before it have gone, except those that wait for it.
 func rollExpired(edit locallog.Edit, active *segment.Segment, nowMs int64) error {
 	locked, offline := edit.LockAppends()
 	if offline != nil {
@@ -194,7 +204,8 @@ func rollExpired(edit locallog.Edit, active *segment.Segment, nowMs int64) error
 	}
 	defer locked.Unlock()
 	all := edit.Log().Segments().All
-	if locked.Paused() || len(all) != 1 || all[0] != active || !locked.AdmitsRoll() {
+	last := len(all) - 1
+	if locked.Paused() || all[last] != active || withoutWaiting(edit.Log(), all, last) > 0 || !locked.AdmitsRoll() {
 		return nil
 	}
 	return locked.Roll(nowMs)
