@@ -33,6 +33,27 @@ func (l List) Count(from, to int64) (count int64) {
 	return count
 }
 
+// Shift returns the offset that lies n offsets from another, without those in gaps. n may be negative.
+// The caller keeps the sum within an int64.
+func (l List) Shift(offset, n int64) int64 {
+	if n >= 0 {
+		for _, r := range l {
+			if start := max(r.From, offset); r.To > offset && start-offset < n {
+				n -= start - offset
+				offset = r.To
+			}
+		}
+		return offset + n
+	}
+	for _, r := range slices.Backward(l) {
+		if end := min(r.To, offset); r.From < offset && end-offset > n {
+			n -= end - offset
+			offset = r.From
+		}
+	}
+	return offset + n
+}
+
 const rangeBytes = 16
 
 // Encode returns the content of the tagged field.

@@ -18,6 +18,7 @@ import (
 
 	"kaas/internal/base/boundedregex"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/offsetgap"
 	"kaas/internal/message/record"
 	"kaas/internal/message/search"
 )
@@ -200,13 +201,19 @@ func (c *consumer) firstOffsets(ctx context.Context) (first places, err error) {
 			return nil, err
 		}
 	}
+	var gaps map[topicPartition]offsetgap.List
+	if c.Offset != nil && *c.Offset < 0 {
+		if gaps, err = c.session.gapsOf(ctx, c.ends); err != nil {
+			return nil, err
+		}
+	}
 	for at, offset := range first {
 		if len(c.Partitions) > 0 && !slices.Contains(c.Partitions, at.partition) {
 			delete(first, at)
 			continue
 		}
 		if c.Offset != nil && *c.Offset < 0 {
-			offset += *c.Offset
+			offset = gaps[at].Shift(offset, *c.Offset)
 		} else if c.Offset != nil {
 			offset = *c.Offset
 		}

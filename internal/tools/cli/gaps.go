@@ -49,3 +49,12 @@ func (s *Session) gapsOf(ctx context.Context, ends places) (map[topicPartition]o
 	}
 	return gaps, err
 }
+
+// gapsOfTopic is gapsOf for the partitions of one topic.
+func (s *Session) gapsOfTopic(ctx context.Context, topic string, ends offsets) (map[topicPartition]offsetgap.List, error) {
+	all := places{}
+	for partition, end := range ends {
+		all[topicPartition{topic, partition}] = end
+	}
+	return s.gapsOf(ctx, all)
+}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/internal/base/offsetgap"
 )
 
 // Reset says which offsets of a group move, and where. One of Offset, Time and Shift is set.
@@ -133,6 +135,10 @@ func (s *Session) planReset(ctx context.Context, r Reset, topic string, partitio
 	if err == nil && r.Time != nil {
 		atTime, err = s.offsetsAt(ctx, topic, *r.Time)
 	}
+	var gaps map[topicPartition]offsetgap.List
+	if err == nil && r.Shift != nil {
+		gaps, err = s.gapsOfTopic(ctx, topic, ends)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +154,8 @@ func (s *Session) planReset(ctx context.Context, r Reset, topic string, partitio
 		case p.Offset == nil:
 			return nil, fmt.Errorf("partition %s-%d has no committed offset to shift; use --to-offset, or leave it out with --topic %s:PARTITIONS", topic, partition, topic)
 		default:
-			p.NewOffset = *p.Offset + min(*r.Shift, ends[partition]-*p.Offset) // cannot overflow
+			shift := min(*r.Shift, ends[partition]-*p.Offset) // the sum cannot overflow
+			p.NewOffset = gaps[topicPartition{topic, partition}].Shift(*p.Offset, shift)
 		}
 		p.NewOffset = min(max(p.NewOffset, starts[partition]), ends[partition])
 		planned = append(planned, p)

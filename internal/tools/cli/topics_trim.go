@@ -44,6 +44,14 @@ func (s *Session) TrimTopic(ctx context.Context, topic string, t Trim) error {
 	if err != nil {
 		return err
 	}
+	ends := offsets{}
+	for _, p := range planned {
+		ends[p.Partition] = p.EndOffset
+	}
+	gaps, err := s.gapsOfTopic(ctx, topic, ends)
+	if err != nil {
+		return err
+	}
 	var failed failures
 	if t.Execute {
 		failed = s.deleteRecords(ctx, topic, t, planned)
@@ -55,7 +63,8 @@ func (s *Session) TrimTopic(ctx context.Context, topic string, t Trim) error {
 	}
 	rows := table{heading: "TOPIC PARTITION START NEW-START END REMOVED-OFFSETS"}
 	for _, p := range planned {
-		rows.add(topic, p.Partition, p.StartOffset, p.NewStartOffset, p.EndOffset, p.NewStartOffset-p.StartOffset)
+		unused := gaps[topicPartition{topic, p.Partition}].Count(p.StartOffset, p.NewStartOffset)
+		rows.add(topic, p.Partition, p.StartOffset, p.NewStartOffset, p.EndOffset, p.NewStartOffset-p.StartOffset-unused)
 	}
 	failed.add(s.print(trimResult{topic, t.Execute, planned}, rows))
 	return failed.err()
