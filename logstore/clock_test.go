@@ -31,6 +31,14 @@ func (j *jumping) options(o *Options) {
 	o.Uptime = func() time.Duration { return time.Duration(j.upMs.Load()) * time.Millisecond }
 }
 
+// pass lets the uptime jump. A commit that is running counts as stalled then, until it returns.
+func (j *jumping) pass(t *testing.T, h *harness, d time.Duration) {
+	j.upMs.Add(d.Milliseconds())
+	for _, p := range h.s.All() {
+		testutil.Await(t, "the commit has returned", func() bool { return !p.log.Stalled() })
+	}
+}
+
 // TestClockJumps: a clock that is set back or forward by years loses nothing that Kafka keeps, and what waits for a time that
 // passes goes on: deleted files go, a silent disk is seen.
 func TestClockJumps(t *testing.T) {

@@ -86,7 +86,11 @@ func FuzzRecovery(f *testing.F) {
 		}
 		readAll(t, p, point == 0)
 		end := p.LogEndOffset()
-		if r, err := p.Append(stamped(s.nowMs(), "next"), AppendOptions{LeaderEpoch: p.LeaderEpoch()}); err != nil || r.BaseOffset != end {
+		next := end
+		if gaps := p.Gaps(); len(gaps) > 0 { // its recovery point or its snapshot shows a lost end
+			next = gaps[0].To
+		}
+		if r, err := p.Append(stamped(s.nowMs(), "next"), AppendOptions{LeaderEpoch: p.LeaderEpoch()}); err != nil || r.BaseOffset != next {
 			t.Fatalf("append at %d: %+v %v", end, r, err)
 		}
 		if _, _, err := p.OffsetForTimestamp(context.Background(), 500, ReadLogEnd); err != nil && !mayFail(err) {

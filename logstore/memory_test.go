@@ -56,7 +56,7 @@ func TestProducerThatMayRetrySurvivesAFloodAndARestart(t *testing.T) {
 		j.clockMs.Add((48 * time.Hour).Milliseconds())
 		h.open()
 		p = h.partition("t")
-		j.upMs.Add((14 * time.Minute).Milliseconds())
+		j.pass(t, h, 14*time.Minute)
 		h.s.ExpireProducers()
 		floodUntilRefused(t, h, p, refused)
 		if !isDuplicate(t, p, 1, 0) || !isDuplicate(t, p, 100, 0) || isDuplicate(t, p, 1, 1) {
@@ -79,12 +79,12 @@ func TestProducersThatCannotRetryAreForgotten(t *testing.T) {
 		put(t, busy, produced(4, 0, n, false, "steady"))
 		next = floodUntilRefused(t, h, busy, next)
 		next = floodUntilRefused(t, h, h.partition(fmt.Sprint("jobs", n%3)), next)
-		j.upMs.Add((14 * time.Minute).Milliseconds())
+		j.pass(t, h, 14*time.Minute)
 		busy.log.Env.Memory.TrimProducers()
 		if !isDuplicate(t, quiet, 4, n) || !isDuplicate(t, busy, 4, n) {
 			t.Fatalf("the steady producer was forgotten in round %d", n)
 		}
-		j.upMs.Add((2 * time.Minute).Milliseconds())
+		j.pass(t, h, 2*time.Minute)
 		busy.log.Env.Memory.TrimProducers()
 	}
 	evicted := h.o.Memory.Producers.Usage().Evictions

@@ -3,6 +3,7 @@ package logstore
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
@@ -26,7 +27,7 @@ func TestCopyWaitsForTheMemoryOfProducers(t *testing.T) {
 		t.Fatalf("%d of %d producers are known: %v", known, p.LogEndOffset(), err)
 	}
 	await(t, p, p.LogEndOffset())
-	j.upMs.Add(limits.ProducerRetry.Milliseconds() + 1000)
+	j.pass(t, h, limits.ProducerRetry+time.Second)
 	p.log.Env.Memory.TrimProducers()
 	testutil.Must(t, copyNext())
 }
