@@ -78,7 +78,7 @@ func (s *Server) refuseWeaker(dir string, last settingsfile.Record) error {
 	if len(keep) == 0 {
 		return nil
 	}
-	where := "the file of --config, as a KAFKA_ variable or with --override"
+	where := "server.properties, as a KAFKA_ variable or with --override"
 	if _, cluster := s.mode.(*clusterMode); cluster {
 		where += " (Helm: in the values authorization, objectStorage or config)"
 	}

@@ -8,8 +8,7 @@ import (
 const RepairAdvice = partdir.RepairAdvice
 
 // LostStartAdvice is the remedy once a start has accepted that a log begins after its lost records. No repair puts them back.
-const LostStartAdvice = "if you have a backup, keep it and make the next one in a new directory: it has the only copy of these records, " +
-	"and its next run would drop them; to read them, run kaas restore into a spare directory"
+const LostStartAdvice = "a backup that has these records keeps them; to read them, run kaas restore into a spare directory"
 
 // EmptyBatch is the batch of a placeholder for the lost offsets [from, to), for a repair within a segment.
 func EmptyBatch(from, to int64, leaderEpoch int32) []byte { return emptyBatch(from, to, leaderEpoch) }
