@@ -215,8 +215,8 @@ func TestIDsAreSkippedOnceForEachLoss(t *testing.T) {
 		{nil, 2},
 		{&restorenote.Note{CutMs: 1000, RestoredMs: 1001}, 3 + gap},
 		{&restorenote.Note{CutMs: 1000, RestoredMs: 1001}, 4 + gap},
-		{&restorenote.Note{CutMs: 1000, RestoredMs: 61000}, 5 + 2*gap + 60},
-		{&restorenote.Note{CutMs: 61000, RestoredMs: 1000}, 6 + 3*gap + 60}, // a clock that is behind
+		{&restorenote.Note{CutMs: 1000, RestoredMs: 64000}, 5 + 9*gap + 63},
+		{&restorenote.Note{CutMs: 61000, RestoredMs: 1000}, 6 + 10*gap + 63}, // a clock that is behind
 	} {
 		n := c.start(func(o *Options) { o.Restored = step.restored }).lead(d)
 		n.register(fmt.Sprint("s", i), step.id)
@@ -232,7 +232,7 @@ func TestTopicThatIsRestoredBehindARunningRegistrySkipsIDs(t *testing.T) {
 			if id != firstID || !readable.Load() {
 				return nil, errors.New("unreadable")
 			}
-			return []restorenote.Note{{CutMs: 1000, RestoredMs: 6000}}, nil
+			return []restorenote.Note{{CutMs: 1000, RestoredMs: 4000}}, nil
 		}
 	})
 	d := c.newDisk().add(written(t, "a", 1))
@@ -243,7 +243,7 @@ func TestTopicThatIsRestoredBehindARunningRegistrySkipsIDs(t *testing.T) {
 	readable.Store(true)
 	testutil.Await(t, "the shard has loaded again", n.Leads)
 	n.leaderWait.Store(int64(leaderWait))
-	n.register("b", 2+limits.RegistrySkippedIDs+5)
+	n.register("b", 2+2*limits.RegistrySkippedIDs+3)
 }
 
 func TestMirroredCopyIsReadOnlyUntilItsPromotion(t *testing.T) {

@@ -108,8 +108,9 @@ type Rollback struct {
 // SkipIDs returns the records that leave a gap after the highest id of every context, also of
 // those that do not exist yet. If the image has skipped for the event already, there are no records.
 //
-// The gap has one more id for each second that was lost. So a second restore of the same backup
-// also passes the ids that were given out after the first, unless those were more than one a second.
+// The gap grows with the time that was lost, so that a second restore of the same backup also passes
+// the ids that were given out after the first. It grows by 600 ids a second for a backup that is a
+// minute old, by 18 after a day, and by at least one. The square root keeps it far within an int32.
 func SkipIDs(image *Image, r Rollback) []Record {
 	b := newBatch(image)
 	b.skipIDs(r)
@@ -229,7 +230,9 @@ func (b *batch) skipIDs(r Rollback) {
 	for _, c := range b.contexts.all() {
 		highest = max(highest, c.highestID)
 	}
-	floor := int32(min(int64(highest)+limits.RegistrySkippedIDs+max(r.Seconds, 0), math.MaxInt32))
+	seconds := max(r.Seconds, 0)
+	gap := int64(limits.RegistrySkippedIDs*math.Sqrt(float64(1+seconds))) + seconds
+	floor := int32(min(int64(highest)+gap, math.MaxInt32))
 	b.add(noteRecord("", noteKey{Note: noteSkippedIDs, Event: r.Event}, noteValue{ID: floor}))
 }
 
