@@ -136,6 +136,8 @@ func TestProtobufChangesThatAlterValues(t *testing.T) {
 		{"string a = 1; string b = 2;", "reserved 1; string b = 2;", "", ""},
 		{"string a = 1;", "reserved 1; int32 a = 2;", "", ""},
 		{"string a = 1; string b = 2;", "string b = 1; string a = 2;", moved, moved},
+		{"string a_id = 1; string b_id = 2;", "string bId = 1; string aId = 2;", moved, moved},
+		{"string a_id = 1; string b_id = 2;", "string aId = 1; string bId = 2;", "", ""},
 		{"oneof o { string a = 1; string b = 2; }", "oneof o { string b = 1; string a = 2; }", moved, moved},
 		{"string a = 1; string b = 2;", "string b = 1; reserved 2;", moved, moved},
 		{"string a = 1;", "string first = 1; string a = 2;", moved, moved},

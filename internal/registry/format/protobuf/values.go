@@ -3,6 +3,7 @@ package protobuf
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -126,6 +127,17 @@ func (n *numbering) byName() map[string]int32 {
 	return numbers
 }
 
+// bySpelling is byName for names that may have changed their style, as from user_id to userId.
+func (n *numbering) bySpelling() map[string]int32 {
+	numbers := make(map[string]int32, len(n.members))
+	for _, m := range n.members {
+		numbers[plainSpelling(m.name)] = m.number
+	}
+	return numbers
+}
+
+func plainSpelling(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
+
 // numbers finds the fields or enum values that have moved to another number, or have taken the
 // number of a removed one. A new name for a number is only a rename. latest may be nil.
 func (c *comparison) numbers(kind string, reader, writer, latest *numbering) {
@@ -134,10 +146,14 @@ func (c *comparison) numbers(kind string, reader, writer, latest *numbering) {
 		older, newer = reader, writer
 	}
 	olderNumbers := older.byName()
+	respelled := older.bySpelling()
 	for _, m := range newer.members {
 		path := newer.fullName + "." + m.name
 		before, existed := olderNumbers[m.name]
 		previousOwner := older.nameOf(m.number)
+		if !existed && previousOwner != "" && plainSpelling(previousOwner) != plainSpelling(m.name) {
+			before, existed = respelled[plainSpelling(m.name)]
+		}
 		switch {
 		case existed && before == m.number:
 		// Reserving the old number removes the member. One with its name and a free number is new.
