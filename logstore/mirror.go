@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"kaas/internal/base/offsetgap"
 	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/mirrored"
 	"kaas/logstore/checkpoint"
@@ -107,6 +108,11 @@ func (p *Partition) NoteSkipped(count int64) error {
 // AdoptSourceTopicID durably records the id that a source's topic without one has been given.
 func (p *Partition) AdoptSourceTopicID(id [16]byte) error {
 	return mirrored.Of(&p.log).Update(func(m *checkpoint.Mirror) { m.SourceTopicID = checkpoint.UUIDString(id) })
+}
+
+// AdoptGap durably gives a copy the last of its source's gaps, if the copy ends in that one.
+func (p *Partition) AdoptGap(source offsetgap.List) error {
+	return mirrored.Of(&p.log).AdoptGap(source)
 }
 
 // StopFollowing durably refuses further copied batches. The partition stays read-only.
