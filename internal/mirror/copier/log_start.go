@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/codec/batch"
+	"kaas/internal/base/offsetgap"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 )
@@ -21,6 +22,8 @@ import (
 type knownStart struct {
 	offset  int64
 	lost    checkpoint.Lost
+	gaps    offsetgap.List
+	epoch   int32 // of the leader
 	askedOn connection
 	askedAt time.Time
 }
@@ -58,19 +61,23 @@ func (f *fetcher) findLogStarts(ctx context.Context, positions []*position, on c
 			at.got.LogStartOffset = start.offset
 			_, at.doubt = f.locate(at.partition, described)
 		}
-		at.start = &knownStart{min(start.offset, at.got.LogStartOffset), start.lost, on, time.Now()}
+		at.start = &knownStart{
+			offset: min(start.offset, at.got.LogStartOffset), lost: start.lost, gaps: start.gaps,
+			epoch: at.leaderEpoch, askedOn: on, askedAt: time.Now(),
+		}
 	}
 }
 
 // knowsStart is false on a new connection, because the source finds its losses when it starts. While
 // records are kept it expires, because a DeleteRecords for them need not move the log start. Records
-// that a response lacks may have been lost since.
+// that a response lacks may have been lost since. A new leader epoch may come with a gap.
 func (f *fetcher) knowsStart(at *position, on connection) bool {
 	if !at.hasNoRecords() && at.findCompaction().missing {
 		return false
 	}
 	k := at.progress()
 	return k.start != nil && k.start.offset == at.got.LogStartOffset && k.start.askedOn == on &&
+		k.start.epoch == at.leaderEpoch &&
 		(k.kept == "" || time.Since(k.start.askedAt) < f.syncInterval)
 }
 

@@ -185,6 +185,10 @@ func (at *position) appendBatches() trouble {
 	if err == nil {
 		err = at.noteLostBeforeCopied()
 	}
+	// Before fetched, on which a planned promotion waits.
+	if start := at.progress().start; err == nil && start != nil {
+		err = at.log.AdoptGap(start.gaps)
+	}
 	switch {
 	case errors.Is(err, logstore.ErrCopyOverlaps):
 		return at.diverged("%v", err)

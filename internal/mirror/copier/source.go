@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/offsetgap"
 	"kaas/internal/service/clientconfig"
 	"kaas/logstore/checkpoint"
 )
@@ -257,10 +258,11 @@ type topicPartition struct {
 
 func (p *partition) key() topicPartition { return topicPartition{p.log.Topic(), p.log.ID()} }
 
-// listedOffset has lost only with the earliest offset of a source that is kaas.
+// listedOffset has lost and gaps only with the earliest offset of a source that is kaas.
 type listedOffset struct {
 	offset int64
 	lost   checkpoint.Lost
+	gaps   offsetgap.List
 }
 
 // listOffsets asks a leader for the earliest or the latest offsets. It leaves out the partitions
@@ -281,6 +283,9 @@ func (s *source) listOffsets(ctx context.Context, node int32, routes []route, ti
 		}
 		asked := kmsg.NewListOffsetsRequestTopicPartition()
 		asked.Partition, asked.CurrentLeaderEpoch, asked.Timestamp = r.log.ID(), r.leaderEpoch, timestamp
+		if timestamp == timestampEarliest {
+			asked.UnknownTags.Set(offsetgap.Tag, nil)
+		}
 		request.Topics[i].Partitions = append(request.Topics[i].Partitions, asked)
 	}
 	response, err := request.RequestWith(ctx, s.broker(node))
@@ -292,8 +297,12 @@ func (s *source) listOffsets(ctx context.Context, node int32, routes []route, ti
 		for _, p := range t.Partitions {
 			listed := listedOffset{offset: p.Offset}
 			p.UnknownTags.Each(func(tag uint32, content []byte) {
-				if tag == checkpoint.LostTag {
+				switch {
+				case err != nil:
+				case tag == checkpoint.LostTag:
 					listed.lost, err = checkpoint.DecodeLost(content)
+				case tag == offsetgap.Tag:
+					listed.gaps, err = offsetgap.Decode(content)
 				}
 			})
 			if err != nil {
