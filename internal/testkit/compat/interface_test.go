@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -118,33 +117,19 @@ func exportData(t *testing.T, dir string) string {
 	return file
 }
 
-var (
-	changedType   = regexp.MustCompile(`: changed from (.+) to (.+)`)
-	internalGroup = regexp.MustCompile(`kaas/(internal/\w+|logstore/internal)/`)
-)
-
-// onlyMoved says whether a line of apidiff reports no more than the folder of an internal package,
-// which no other module can name.
-func onlyMoved(change string) bool {
-	types := changedType.FindStringSubmatch(change)
-	ungrouped := func(s string) string { return internalGroup.ReplaceAllString(s, "kaas/internal/") }
-	return types != nil && ungrouped(types[1]) == ungrouped(types[2])
+// concernsKaastest reports whether a line of apidiff is about the one package that users import.
+func concernsKaastest(change string) bool {
+	return strings.HasPrefix(change, "- ./kaastest.") || strings.HasPrefix(change, "- package kaas/kaastest:")
 }
 
-// removedProgram is the line of apidiff for a program that measured disks for kaas's developers.
-// It was a main package, which nothing can import, and no release installed it.
-const removedProgram = "- package kaas/bench/commitbench: removed\n"
-
-func TestOnlyMovesAreCompatible(t *testing.T) {
+func TestOnlyKaastestIsPromised(t *testing.T) {
 	for change, want := range map[string]bool{
-		"- ./a.F: changed from func(kaas/internal/vfs.FS) to func(kaas/internal/base/vfs.FS)\n":       true,
-		"- ./a.F: changed from func(kaas/internal/vfs.FS) to func(kaas/internal/base/vfs.File)\n":     false,
-		"- ./a.F: changed from func(kaas/internal/vfs.FS) to func(kaas/internal/base/vfs.FS) error\n": false,
-		"- ./a.F: changed from kaas/logstore/internal/tail.T to kaas/internal/storage/tail.T\n":       true,
-		"- ./a.F: changed from kaas/logstore/segment.T to kaas/internal/storage/segment.T\n":          false,
-		"- ./a.F: removed\n": false,
+		"- ./kaastest.Start: removed\n":              true,
+		"- ./kaastest.(*Broker).Addr: removed\n":     true,
+		"- package kaas/kaastest: removed\n":         true,
+		"- ./netio.(*Conn).ResponseBytes: removed\n": false,
 	} {
-		if onlyMoved(change) != want {
+		if concernsKaastest(change) != want {
 			t.Errorf("%q: want %v", change, want)
 		}
 	}
@@ -173,7 +158,7 @@ func TestInterfaceOnlyGrows(t *testing.T) {
 		t.Run(commit+"/go", func(t *testing.T) {
 			t.Parallel()
 			for change := range strings.Lines(run(t, root, program(t, "APIDIFF_BIN"), "-m", "-incompatible", exportData(t, dir), exported)) {
-				if !onlyMoved(change) && change != removedProgram {
+				if concernsKaastest(change) {
 					t.Errorf("incompatible change of an exported Go name: %s", change)
 				}
 			}
