@@ -35,7 +35,8 @@ type Pool struct {
 	packedBytes atomic.Int64
 	holderCount atomic.Int64 // the length of holders
 
-	spareSecond, spareTaken atomic.Int64 // of takeSpare
+	spareSecond atomic.Int64 // of takeSpare
+	spareTaken  atomic.Int64
 
 	sweptMs  atomic.Int64
 	hasLarge atomic.Bool // a partition may be above partitionForgets
