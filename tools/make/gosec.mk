@@ -15,6 +15,7 @@ GOSEC_ALLOW += $(addsuffix :internal/testkit/s3env/,G112 G204 G404)
 GOSEC_ALLOW += G204:internal/testkit/clouddisk/ G204:internal/testkit/delaylink/
 # Random numbers that protect nothing, such as jitter.
 GOSEC_ALLOW += G404:admin/remote.go G404:internal/base/loopback/ G404:logstore/ G404:internal/storage/ G404:internal/cluster/assignment/ G404:internal/archive/httpstore/backoff.go G404:internal/service/console/page_produce.go
+GOSEC_ALLOW += G404:internal/base/schemaids/
 # Content-MD5 is the checksum that all S3 servers and Azure verify.
 GOSEC_ALLOW += G401:internal/archive/httpstore/checksum.go G501:internal/archive/httpstore/checksum.go
 # Confluent's clients know a schema by its MD5. Ids rely on SHA-256.
