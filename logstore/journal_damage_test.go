@@ -36,6 +36,17 @@ func removeHalves(halves ...int) func(dir string) error {
 	}
 }
 
+// withoutLock also removes the lock file.
+func withoutLock(damage func(dir string) error) func(dir string) error {
+	return func(dir string) error {
+		return errors.Join(damage(dir), os.Remove(filepath.Join(dir, layout.LockName)))
+	}
+}
+
+func removeHalvesAndEmptyLock(dir string) error {
+	return errors.Join(removeHalves(0, 1)(dir), os.Truncate(filepath.Join(dir, layout.LockName), 0))
+}
+
 func cutFirstHalf(sizeBytes int64) func(dir string) error {
 	return func(dir string) error { return os.Truncate(filepath.Join(dir, journal.Names[0]), sizeBytes) }
 }
@@ -76,6 +87,11 @@ var journalLosses = map[string]struct {
 	"inside a header":   {cutFirstHalf(journal.Alignment + 10), "kaas-commit-0.journal is cut short"},
 	"inside an entry":   {cutFirstHalf(journal.Alignment + 60), "kaas-commit-0.journal is cut short"},
 	"inside of padding": {cutFirstHalf(journal.Alignment + 2000), "kaas-commit-0.journal is cut short"},
+
+	"only the lock file":                 {withoutLock(removeHalves()), ""},
+	"both halves and the lock file":      {withoutLock(removeHalves(0, 1)), "journal is missing"},
+	"some blocks and the lock file":      {withoutLock(cutFirstHalf(journal.Alignment)), "is cut short"},
+	"both halves and the lock's content": {removeHalvesAndEmptyLock, "journal is missing"},
 }
 
 func TestStartWaitsForALostJournal(t *testing.T) {
@@ -168,6 +184,30 @@ func TestStartRefusesAnotherJournal(t *testing.T) {
 	putBack()
 	h.open()
 	expect(t, h.partition("t"), "0", "1", "2", "3")
+}
+
+func TestRenewedLockKeepsTheMark(t *testing.T) {
+	t.Parallel()
+	h := start(t, func(o *Options) { o.JournalBytes = smallJournal })
+	h.makeJournals()
+	putWith(t, h.partition("t"), records("0"), acksAll)
+	succeed(t, os.Remove(filepath.Join(h.o.Dirs[0], layout.LockName)))
+	h.s.dirs[0].RenewLock()
+	h.kill()
+	succeed(t, removeHalves(0, 1)(h.o.Dirs[0]))
+	_, err := Open(t.Context(), h.o)
+	expectJournalLoss(t, err, "journal is missing")
+}
+
+func TestLockOfADirectoryWithoutAJournalMayBeDeleted(t *testing.T) {
+	t.Parallel()
+	h := killedWithJournal(t)
+	h.o.JournalBytes = -1
+	h.open()
+	h.kill()
+	succeed(t, os.Remove(filepath.Join(h.o.Dirs[0], layout.LockName)))
+	h.open()
+	expect(t, h.partition("t"), "0", "1", "2")
 }
 
 func TestAbsentJournalIsNoLoss(t *testing.T) {

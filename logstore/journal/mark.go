@@ -20,6 +20,9 @@ import (
 // until nobody needs the blocks. The mark is the size of the lock file. A file of its own would outlive
 // a replay by an earlier release, and then report a loss. All of those truncate the lock file first.
 // The mark also has the journal's id, because the files of all journals have the same names.
+//
+// People delete lock files, and leave them out of copies. So the file vfs.MarkName repeats the mark.
+// It counts only while the lock file is missing or empty, which an earlier release does not leave.
 
 // SetMark durably notes that a log directory has the journal with this id, or any if that is 0.
 // Both halves must be durable.
@@ -40,6 +43,12 @@ func SetMark(fsys vfs.FS, dir string, id uint64) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
+	if f, err = fsys.OpenFile(filepath.Join(dir, vfs.MarkName), vfs.Create); err != nil {
+		return err
+	}
+	if err := f.Close(); err != nil {
+		return err
+	}
 	return fsys.SyncDir(dir)
 }
 
@@ -47,15 +56,25 @@ func SetMark(fsys vfs.FS, dir string, id uint64) error {
 // while that is locked.
 func Marked(fsys vfs.FS, dir string) (bool, error) {
 	size, err := currentSize(fsys, filepath.Join(dir, vfs.LockName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
+	if size > 0 {
+		return size == vfs.MarkedLockBytes, nil
+	}
+	_, err = currentSize(fsys, filepath.Join(dir, vfs.MarkName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return size == vfs.MarkedLockBytes, err
+	return err == nil, err
 }
 
 // MarkedID returns the id in a directory's mark, or 0. A mark can lose its id on a full volume.
 func MarkedID(fsys vfs.FS, dir string) (uint64, error) {
 	text, err := vfs.ReadFile(fsys, filepath.Join(dir, vfs.LockName), vfs.MarkedLockBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
 	if err != nil || len(text) != vfs.MarkedLockBytes {
 		return 0, err
 	}
@@ -77,6 +96,13 @@ func currentSize(fsys vfs.FS, name string) (int64, error) {
 
 // Unmark durably removes the mark. It needs no free space.
 func Unmark(fsys vfs.FS, dir string) error {
+	err := fsys.Remove(filepath.Join(dir, vfs.MarkName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := fsys.SyncDir(dir); err != nil {
+		return err
+	}
 	f, err := fsys.OpenFile(filepath.Join(dir, vfs.LockName), 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

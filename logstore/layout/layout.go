@@ -66,7 +66,7 @@ const (
 
 // OwnNames are entries of a log directory that are not partitions and need no remark.
 var OwnNames = map[string]bool{
-	LockName: true, checkpoint.MetaName: true, CleanShutdownName: true, RecoveryPointName: true, LogStartName: true,
+	vfs.MarkName: true, LockName: true, checkpoint.MetaName: true, CleanShutdownName: true, RecoveryPointName: true, LogStartName: true,
 	HighWatermarkName: true, EndStateName: true, checkpoint.ProducerIDsName: true, ResourcesName: true, TrashName: true,
 	CleanedToName: true, journal.Names[0]: true, journal.Names[1]: true, "bootstrap.checkpoint": true, KnownDirsName: true, ProbeName: true,
 	LocalResourcesName: true, InventoryName: true, KubernetesName: true, IncomingName: true, FenceName: true, SizesName: true,

@@ -22,6 +22,9 @@ const (
 	// one. Lock keeps that size, and the bytes after the first LockPIDBytes.
 	MarkedLockBytes = 32
 	LockPIDBytes    = 15
+	// MarkName is an empty file that repeats the mark, for a lock file that is missing or empty. Lock
+	// gives the mark back to such a lock file.
+	MarkName = "kaas-dirty"
 )
 
 // LockedError says who holds a lock.
@@ -116,10 +119,28 @@ func writeOwner(f *os.File) error {
 	if err != nil {
 		return err
 	}
-	if info.Size() == MarkedLockBytes {
+	switch info.Size() {
+	case MarkedLockBytes:
 		return writeMarkedPID(f, os.Getpid())
+	case 0:
+		return writeFirstOwner(f)
 	}
 	return writePID(f, os.Getpid())
+}
+
+// writeFirstOwner fills a new lock file, whose predecessor may have had the mark.
+func writeFirstOwner(f *os.File) error {
+	_, err := os.Stat(filepath.Join(filepath.Dir(f.Name()), MarkName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return writePID(f, os.Getpid())
+	}
+	if err != nil {
+		return err
+	}
+	if err := f.Truncate(MarkedLockBytes); err != nil {
+		return err
+	}
+	return writeMarkedPID(f, os.Getpid())
 }
 
 type pidFile interface {

@@ -198,6 +198,8 @@ func movesIn(e vfs.Entry) bool {
 	switch strings.TrimSuffix(e.Name, layout.TemporarySuffix) {
 	case checkpoint.MetaName, layout.LockName, layout.ResourcesName, layout.LocalResourcesName, layout.TrashName, FenceName, IncomingName, SizesName:
 		return false
+	case vfs.MarkName: // it belongs to the lock file
+		return false
 	case layout.SupersedesName, settingsfile.Name, restorenote.Name, schemaids.Name: // they are about the whole volume
 		return false
 	}

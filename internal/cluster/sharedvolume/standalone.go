@@ -88,7 +88,7 @@ func (m *migration) toStandalone(ctx context.Context, mounts []mount, nodeID int
 
 func movesOut(e vfs.Entry) bool {
 	switch strings.TrimSuffix(e.Name, layout.TemporarySuffix) {
-	case checkpoint.MetaName, layout.LockName, layout.KnownDirsName, FenceName, IncomingName, SizesName:
+	case checkpoint.MetaName, layout.LockName, vfs.MarkName, layout.KnownDirsName, FenceName, IncomingName, SizesName:
 		return false
 	case layout.ResourcesName, layout.TrashName: // the volume has the ones that count
 		return false
