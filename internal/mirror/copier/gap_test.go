@@ -1,10 +1,15 @@
 package copier_test
 
 import (
+	"path/filepath"
 	"testing"
 
 	"kaas/internal/base/offsetgap"
+	"kaas/internal/base/partdir"
+	"kaas/internal/base/vfs"
 	"kaas/internal/mirror/report"
+	"kaas/internal/testkit/testutil"
+	"kaas/logstore/checkpoint"
 )
 
 func TestPlannedPromotionKeepsAGapThatTheSourceHasNotPassed(t *testing.T) {
@@ -47,5 +52,38 @@ func TestPlannedPromotionKeepsAGapThatTheSourceHasNotPassed(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestGapReachesTheEndOfAChain(t *testing.T) {
+	p := newPair(t)
+	p.source.create("t", 1)
+	p.source.produce("t", 0, "a", "b")
+	p.startCopy()
+	p.awaitEqual("t", 0)
+
+	// With a clock that is ahead, the restored source's epoch does not raise that of its standby.
+	must(t, p.copy.Close())
+	dir := filepath.Join(p.copy.dir, "t-0")
+	m, err := checkpoint.ReadMirror(vfs.OS, dir)
+	must(t, err)
+	m.ServingEpoch += 500
+	must(t, m.Write(vfs.OS, dir))
+	p.copy = startBrokerIn(t, p.copy.dir, p.mirrorSettings()...)
+	last := newFollower(t, p.copy)
+	last.awaitEqual("t", 0)
+
+	must(t, p.source.Close())
+	p.restoreSource()
+	p.resumeSource()
+	testutil.Await(t, "the gap at the second standby", func() bool {
+		gaps, err := partdir.ReadGaps(vfs.OS, filepath.Join(last.copy.dir, "t-0"))
+		must(t, err)
+		return gaps.ResumeAt() > 0
+	})
+	last.copy.promote("t")
+	last.copy.produce("t", 0, "new")
+	if got := last.copy.listOffset("t", 0, -1).Offset - 1; !offsetgap.MayFollow(got) {
+		t.Errorf("the new record has the offset %d, which the source may have given out", got)
 	}
 }

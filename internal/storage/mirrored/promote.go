@@ -27,12 +27,24 @@ func (c Copy) PlaceGap() error {
 
 // AdoptGap enters the last gap of the source if the copy ends in it. No batch shows that gap until
 // the source has a record behind it, and a promotion before then must not give out its offsets.
+//
+// The serving epoch rises afterwards, because that makes a mirror of this copy ask for the gaps
+// again. kaas-gaps has the epoch, so a call after an error completes that step.
 func (c Copy) AdoptGap(source offsetgap.List) error {
-	l := c.log
 	if len(source) == 0 {
 		return nil
 	}
-	gap := source[len(source)-1]
+	if err := c.enterGap(source[len(source)-1]); err != nil {
+		return err
+	}
+	if least := c.log.Gaps().LeaderEpoch; least > c.log.LeaderEpoch() {
+		return c.KeepEpochAbove(least - 1)
+	}
+	return nil
+}
+
+func (c Copy) enterGap(gap offsetgap.Range) error {
+	l := c.log
 	if end := l.End(); end < gap.From || max(end, l.Gaps().ResumeAt()) >= gap.To {
 		return nil
 	}
@@ -47,7 +59,11 @@ func (c Copy) AdoptGap(source offsetgap.List) error {
 	if !l.Mirror().Copying() {
 		return l.Wrap(locallog.ErrNotFollowing)
 	}
-	return edit.StoreGaps(l.Gaps().With(l.Start(), l.End(), gap.To))
+	gaps := l.Gaps().With(l.Start(), l.End(), gap.To)
+	if gaps.LeaderEpoch, err = c.epochAbove(0); err != nil {
+		return err
+	}
+	return edit.StoreGaps(gaps)
 }
 
 // Promote makes a copy writable, for good. It may be repeated after an error or a crash.
