@@ -293,7 +293,7 @@ func (t *taker) cut(ctx context.Context, m *manifest) error {
 	if err := t.source.readResources(ctx, m); err != nil {
 		return whileReading(err)
 	}
-	if err := t.checkResources(m.NodeID, toBucketFiles(m.Files, nil), t.previous.Files); err != nil {
+	if err := t.keepResources(m, t.previous.Files); err != nil {
 		return err
 	}
 	lost, err := t.readLosses()

@@ -1,6 +1,9 @@
 package backup
 
 import (
+	"path/filepath"
+	"slices"
+
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/settingsfile"
 	"kaas/internal/base/uncached"
@@ -14,6 +17,27 @@ func readSettings(home string, into *[]file) error {
 		*into = append(*into, file{settingsfile.Name, 0o644, content})
 	}
 	return err
+}
+
+// keepSettings puts the backup's intact record in the place of a missing or damaged one. Without it,
+// a restored broker could start with a shorter retention.
+func (t *ledger) keepSettings(m *manifest, before []bucket.File) {
+	isIntact := func(f file) bool { return f.Path == settingsfile.Name && settingsfile.IsIntact(f.Content) }
+	if slices.ContainsFunc(m.Files, isIntact) {
+		t.keepsSettings = false
+		return
+	}
+	at := slices.IndexFunc(before, func(f bucket.File) bool { return isIntact(file(f)) })
+	if at < 0 {
+		return
+	}
+	m.Files = slices.DeleteFunc(m.Files, func(f file) bool { return f.Path == settingsfile.Name })
+	m.Files = append(m.Files, file(before[at]))
+	if !t.keepsSettings {
+		t.logger.Warn("the record of the settings is missing or damaged, and the backup keeps its last intact one",
+			"file", filepath.Join(t.source.home(), settingsfile.Name))
+	}
+	t.keepsSettings = true
 }
 
 // adjustSettings records the bucket that the restored volume takes over. A copy has none, so it starts

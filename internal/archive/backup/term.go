@@ -326,11 +326,11 @@ func (t *term) readResources(ctx context.Context) {
 	for retries := 0; retries < 3 && isTransient(whileReading(err)); retries++ {
 		err = t.source.readResources(ctx, &m)
 	}
-	files := toBucketFiles(m.Files, t.resources.Files)
 	if err == nil {
-		err = t.checkResources(m.NodeID, files, t.resources.Files)
+		err = t.keepResources(&m, t.resources.Files)
 	}
 	if err == nil {
+		files := toBucketFiles(m.Files, t.resources.Files)
 		t.resources = bucket.Cut{Time: time.Now(), NodeID: m.NodeID, NextProducerID: m.NextProducerID, Files: files}
 	} else if t.resourcesErr == nil && !t.once && !t.resources.Time.IsZero() && ctx.Err() == nil {
 		t.Logger.Error("the resources cannot be read, and the bucket keeps their last state", "error", err)

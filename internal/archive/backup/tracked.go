@@ -34,6 +34,8 @@ type ledger struct {
 	directory bool
 	once      bool // for kaas backup, which commits only a cut that has everything
 
+	keepsSettings bool // the volume lacks an intact record, which has been logged
+
 	tracked map[string]*tracked // by name
 	lost    map[absence.Log][]absence.Range
 	tiered  map[meta.UUID]bool
@@ -271,13 +273,16 @@ func (t *ledger) errGone(p *tracked) error {
 	return errors.New("it is not on the volume, and no deletion is recorded; restore its topic, or give it up by creating the empty file " + t.notes.PurgedPath(p.entry.TopicID))
 }
 
-// checkResources refuses to replace a standalone broker's resources by none. It always has its
-// resource journal among them.
-func (t *ledger) checkResources(nodeID int32, files, before []bucket.File) error {
-	isResource := func(f bucket.File) bool { return strings.HasPrefix(f.Path, layout.ResourcesName) }
-	if nodeID >= 0 && !slices.ContainsFunc(files, isResource) && slices.ContainsFunc(before, isResource) {
+// keepResources adds to m what the volume has lost of the earlier files. It refuses to replace a
+// standalone broker's resources by none, because that always has its resource journal among them.
+func (t *ledger) keepResources(m *manifest, before []bucket.File) error {
+	isResource := func(f file) bool { return strings.HasPrefix(f.Path, layout.ResourcesName) }
+	wasResource := func(f bucket.File) bool { return isResource(file(f)) }
+	if m.NodeID >= 0 && !slices.ContainsFunc(m.Files, isResource) && slices.ContainsFunc(before, wasResource) {
 		return fmt.Errorf("%s/%s is empty; is it mounted?", t.source.home(), layout.ResourcesName)
 	}
+	keepSchemaIDs(m, before)
+	t.keepSettings(m, before)
 	return nil
 }
 

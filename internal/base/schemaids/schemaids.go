@@ -50,6 +50,14 @@ func (m Marks) Add(scope string, id int32) {
 	}
 }
 
+// AddFile raises a mark to what the name of its file says. It ignores other names.
+func (m Marks) AddFile(name string) {
+	scope, digits, _ := strings.Cut(name, ".")
+	if id, err := strconv.ParseInt(digits, 10, 32); err == nil {
+		m.Add(scope, int32(id))
+	}
+}
+
 // Paths returns the files of the marks in order, relative to the home directory.
 func (m Marks) Paths() (paths []string) {
 	for scope, id := range m {
@@ -78,10 +86,7 @@ func (d *Dir) Read() (Marks, error) {
 	}
 	marks := Marks{}
 	for _, e := range entries {
-		scope, digits, _ := strings.Cut(e.Name, ".")
-		if id, err := strconv.ParseInt(digits, 10, 32); err == nil {
-			marks.Add(scope, int32(id))
-		}
+		marks.AddFile(e.Name)
 	}
 	return marks, nil
 }

@@ -46,6 +46,12 @@ func decode(content []byte) (r Record, ok bool) {
 	return r, ok
 }
 
+// IsIntact reports whether a start could read a file with this content.
+func IsIntact(content []byte) bool {
+	_, ok := decode(content)
+	return ok
+}
+
 // ReadFile returns the bytes of a directory's record, or nil if it has none.
 func ReadFile(v uncached.Volume, dir string) ([]byte, error) {
 	content, err := v.ReadFile(filepath.Join(dir, Name), limits.ConfigFileBytes)

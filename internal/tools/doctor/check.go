@@ -167,6 +167,7 @@ func (r *run) survey() (*survey, error) {
 			}
 		}
 	}
+	r.checkSettings(s)
 	return s, nil
 }
 
