@@ -31,6 +31,20 @@ func (m *Machine) SaveOffsets(t *coord.Turn, topics map[meta.UUID]string, done f
 	t.Reply(func(err error) { done(saved, err) })
 }
 
+// HasPendingOffsets reports whether an open transaction has an offset of one of these topics.
+func (m *Machine) HasPendingOffsets(topics map[meta.UUID]string) bool {
+	for _, g := range m.groups {
+		for _, pending := range g.offsets.pending {
+			for _, name := range topics {
+				if len(pending[name]) > 0 {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
 // RestoreOffsets commits saved offsets of a topic again, and calls done when they are durable. An offset that
 // the group has for this topic id stays, so a repeated call changes nothing. Their retention starts again.
 func (m *Machine) RestoreOffsets(t *coord.Turn, topic string, id meta.UUID, saved []meta.CommittedOffset, done func(error)) {

@@ -6,10 +6,20 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"kaas/coord"
 	"kaas/group"
+	"kaas/internal/base/pace"
 	"kaas/meta"
+)
+
+// A client ends its transaction right after it has sent the offsets. The wait is short, because other
+// changes of topics wait too, and the transaction of a crashed client is going to be aborted.
+const (
+	pendingOffsetsWait = 3 * time.Second
+	pendingOffsetsPoll = 20 * time.Millisecond
 )
 
 // SaveOffsets returns the committed offsets of all groups for these topics, by topic id. It waits for every
@@ -24,6 +34,9 @@ func (c *Coordinators) SaveShardOffsets(ctx context.Context, shard int32, topics
 }
 
 func (c *Coordinators) saveOffsets(ctx context.Context, shards []int32, topics map[meta.UUID]string) (map[meta.UUID][]meta.CommittedOffset, error) {
+	if err := c.awaitTransactions(ctx, shards, topics); err != nil {
+		return nil, err
+	}
 	parts := make([]map[meta.UUID][]meta.CommittedOffset, len(shards))
 	err := c.callShards(ctx, shards, func(i int, m *group.Machine, t *coord.Turn, done func(error)) {
 		m.SaveOffsets(t, topics, func(found map[meta.UUID][]meta.CommittedOffset, err error) { parts[i] = found; done(err) })
@@ -38,6 +51,28 @@ func (c *Coordinators) saveOffsets(ctx context.Context, shards []int32, topics m
 		}
 	}
 	return all, nil
+}
+
+// awaitTransactions gives the transactions that have offsets of these topics time to end. One that
+// commits after the offsets are saved would have its output, and the topic's input would be read again.
+// The topics have left the view, so no other transaction can add such offsets.
+func (c *Coordinators) awaitTransactions(ctx context.Context, shards []int32, topics map[meta.UUID]string) error {
+	for deadline := time.Now().Add(pendingOffsetsWait); time.Now().Before(deadline); {
+		var pending atomic.Bool
+		err := c.callShards(ctx, shards, func(_ int, m *group.Machine, t *coord.Turn, done func(error)) {
+			if m.HasPendingOffsets(topics) {
+				pending.Store(true)
+			}
+			t.Reply(done)
+		})
+		if err != nil || !pending.Load() {
+			return err
+		}
+		if !pace.Sleep(ctx, pendingOffsetsPoll) {
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // RestoreOffsets commits saved offsets of a topic again and waits until they are durable. shards is the number
