@@ -41,6 +41,7 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 	for _, path := range deleted {
 		s.janitor.Remove(path)
 	}
+	d.NoteArrivals(&st, tasks)
 	present := map[checkpoint.Key]bool{}
 	for _, t := range tasks {
 		present[t.Key] = true

@@ -13,8 +13,8 @@ import (
 )
 
 // setStray sets p aside with all that it needs to come back by itself: its files are synced and what the commit journal holds
-// of it means nothing any more, so that a later start does not write it over what was done to the files since; and its log
-// start and end go with it. An error before the rename leaves p as it is. Caller: exclusive.
+// of it means nothing any more, so that a later start does not write it over what was done to the files since; and what
+// the checkpoints say of it goes with it. An error before the rename leaves p as it is. Caller: exclusive.
 func (s *Store) setStray(p *Partition) (aside string, err error) {
 	s.mover.Cancel(&p.log)
 	p.log.Pause(true)
@@ -28,7 +28,10 @@ func (s *Store) setStray(p *Partition) (aside string, err error) {
 		p.log.Pause(false)
 		return "", p.log.Wrap(fmt.Errorf("%w: it can't be set aside: %w", ErrStorage, err))
 	}
-	if err := handover.WriteBounds(&p.log); err != nil { // a full disk must not keep a topic out of the trash
+	if err = handover.Write(&p.log); err != nil {
+		err = handover.WriteBounds(&p.log)
+	}
+	if err != nil { // a full disk must not keep a topic out of the trash
 		s.logger.Warn("cannot record the end of a partition that is set aside: damage to its last batch would pass for an unfinished write", "dir", p.log.Path(), "error", err)
 	}
 	if aside, err = s.setAside(p, layout.StrayDirSuffix); err == nil {
@@ -61,6 +64,10 @@ func (s *Store) unstray(key checkpoint.Key, topicID [16]byte, c Config) (*Partit
 			return nil, failed(err)
 		}
 	}
+	st, err := d.StateOfStray(key, found[0].Path)
+	if err != nil {
+		return nil, failed(err)
+	}
 	path := filepath.Join(d.path, layout.PartitionDir(key.Topic, key.Partition))
 	if err := s.fs.Rename(found[0].Path, path); err != nil {
 		return nil, failed(err)
@@ -70,12 +77,14 @@ func (s *Store) unstray(key checkpoint.Key, topicID [16]byte, c Config) (*Partit
 	p.SetConfig(c)
 	err = d.Sync()
 	if err == nil {
-		err = d.opener.Open(&p.log, d.opener.Task(&p.log, path))
+		t := d.opener.Task(&p.log, path)
+		st.Tell(key, t)
+		err = d.opener.Open(&p.log, t)
 	}
 	if err != nil { // tried again by mend
 		err = failed(err)
 		s.mu.Lock()
-		s.broken[key] = &broken{err, d, path, &volume.State{}}
+		s.broken[key] = &broken{err, d, path, st}
 		s.mu.Unlock()
 		return nil, err
 	}

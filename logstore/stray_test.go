@@ -189,7 +189,7 @@ func TestStraysThatStay(t *testing.T) {
 	}
 }
 
-// TestStrayKeepsItsEnd: what a takeover has recorded stays, and a disk without room for the end does not hold the partition back.
+// TestStrayKeepsItsEnd: the checkpoints' offsets go with the partition, and a disk without room for the end does not hold the partition back.
 func TestStrayKeepsItsEnd(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
@@ -203,14 +203,13 @@ func TestStrayKeepsItsEnd(t *testing.T) {
 	h := start(t, inMemory(t), func(o *Options) { o.FS = fsys })
 	p := h.partition("t")
 	put(t, p, records("a", "b"))
-	want := recovery.Handover{Point: 1, CleanedTo: 1, Acknowledged: 1, LinkedBelow: 2}
-	succeed(t, vfs.WriteFileAtomic(files, filepath.Join(p.log.Path(), layout.HandoverName), p.log.Path(), want.Encode()))
-	want.Acknowledged = 2
+	p.log.Progress.CleanedTo.Store(1)
+	want := recovery.Handover{Point: 2, CleanedTo: 1, Acknowledged: 2}
 	setAside := func() {
 		t.Helper()
 		succeed(t, h.s.SetAside("t", topicID, 0))
 		got, err := recovery.ReadHandover(files, straysOf(t, h, "t")[0])
-		if err != nil || !reflect.DeepEqual(got, want) {
+		if got.Stop = nil; err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v, %v, want %+v", got, err, want)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/lineage"
+	"kaas/internal/base/partdir"
 	"kaas/internal/base/restorenote"
 	"kaas/internal/base/sizetext"
 	"kaas/internal/base/vfs"
@@ -319,18 +320,25 @@ func (r *restorer) finish() error {
 		var cleaned, points checkpoint.Offsets
 		hasGaps, hasPoints := false, false
 		for _, p := range r.from.Partitions {
-			topic, _, ok := layout.ParsePartitionDir(p.Name)
-			if !ok || r.logDirOf(p) != i {
+			if r.logDirOf(p) != i {
 				continue
-			}
-			if p.CleanedTo > 0 {
-				cleaned.Add(topic, p.Index, p.CleanedTo)
 			}
 			ofCleaner, lostUpTo := findGaps(p)
 			if r.damaged[p.Name] != nil {
 				lostUpTo = p.End()
 			}
-			if hasGaps = hasGaps || ofCleaner; lostUpTo > 0 {
+			hasGaps = hasGaps || ofCleaner
+			topic, _, inPlace := layout.ParsePartitionDir(p.Name)
+			if !inPlace {
+				if err := r.writeHandover(r.LogDirs[i], p, lostUpTo); err != nil {
+					return err
+				}
+				continue
+			}
+			if p.CleanedTo > 0 {
+				cleaned.Add(topic, p.Index, p.CleanedTo)
+			}
+			if lostUpTo > 0 {
 				points.Add(topic, p.Index, lostUpTo)
 				hasPoints = true
 			}
@@ -353,6 +361,16 @@ func (r *restorer) finish() error {
 		}
 	}
 	return nil
+}
+
+// writeHandover is for a partition in the trash, which the checkpoint files cannot name.
+func (r *restorer) writeHandover(logDir string, p *bucket.Partition, point int64) error {
+	if point == 0 && p.CleanedTo <= 0 {
+		return nil
+	}
+	dir := filepath.Join(logDir, p.Name)
+	h := partdir.Handover{Point: point, CleanedTo: p.CleanedTo}
+	return vfs.WriteFileAtomic(r.fs, filepath.Join(dir, layout.HandoverName), dir, h.Encode())
 }
 
 // findGaps reports whether Kafka's cleaner has left offsets unused between two segments, and returns

@@ -4,14 +4,11 @@
 package handover
 
 import (
-	"errors"
-	"io/fs"
 	"path/filepath"
 
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/locallog"
-	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 )
@@ -23,6 +20,17 @@ func Write(l *locallog.Log) error {
 	if err != nil {
 		return err
 	}
+	if err := write(l, stop); err != nil {
+		return err
+	}
+	return l.Err()
+}
+
+// WriteBounds is for a paused and synced log that leaves although Write has failed. It records the
+// offsets that are known without writing any other file.
+func WriteBounds(l *locallog.Log) error { return write(l, nil) }
+
+func write(l *locallog.Log, stop []int64) error {
 	edit := l.BeginEditAnyway()
 	defer edit.End()
 	h := recovery.Handover{
@@ -37,30 +45,5 @@ func Write(l *locallog.Log) error {
 			h.LinkedBelow = g.EndOffset.Load()
 		}
 	}
-	if err := write(l, h); err != nil {
-		return err
-	}
-	return l.Err()
-}
-
-// WriteBounds records only the start and the acknowledged end of a paused and synced log, which
-// tell a lost segment from a deleted or an unfinished one. What a previous holder has written stays.
-func WriteBounds(l *locallog.Log) error {
-	edit := l.BeginEditAnyway()
-	defer edit.End()
-	h, err := recovery.ReadHandover(l.Env.FS, l.Path())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, checkpoint.ErrDamaged) {
-		return err
-	}
-	start, end := l.Progress.StartToRecord(l.Start()), l.Durable()
-	if end <= h.Acknowledged && start <= h.LogStart {
-		return nil
-	}
-	h.Acknowledged = max(h.Acknowledged, end)
-	h.LogStart = max(h.LogStart, start)
-	return write(l, h)
-}
-
-func write(l *locallog.Log, h recovery.Handover) error {
 	return vfs.WriteFileAtomic(l.Env.FS, filepath.Join(l.Path(), layout.HandoverName), l.Path(), h.Encode())
 }

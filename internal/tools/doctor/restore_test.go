@@ -314,7 +314,11 @@ func TestDamagedLastBatchInTheTrash(t *testing.T) {
 		t.Errorf("findings %+v", report.Findings)
 	}
 	lost := Loss{FirstOffset: 2, LastOffset: 2}
-	expectRecords(t, copyOf(t, dir), want, end, lost) // back from the trash without a repair
+	back := copyOf(t, dir) // back from the trash without a repair, it keeps the batch as a restart does
+	s, _ = openStore(t, back, -1)
+	testutil.Must(t, s.Close(t.Context()))
+	repair(t, back)
+	expectRecords(t, back, want, end, lost)
 	givenUp := copyOf(t, dir)
 	repair(t, givenUp)
 	expectRecords(t, givenUp, want, end, lost)
