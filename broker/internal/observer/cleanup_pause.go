@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"strings"
 	"time"
 
+	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -81,13 +81,8 @@ func (o *Observer) whyDefaultsAreUnknown(ctx context.Context) string {
 // not in force.
 func lacksCleanupKey[V any](values map[string]V, inForce map[string]string) bool {
 	for key := range values {
-		if _, has := inForce[key]; has {
-			continue
-		}
-		for _, word := range []string{"retention", "compaction", "cleanup"} {
-			if strings.Contains(strings.ToLower(key), word) {
-				return true
-			}
+		if _, has := inForce[key]; !has && kinds.IsCleanupKey(key) {
+			return true
 		}
 	}
 	return false

@@ -51,10 +51,7 @@ func (c *Cache) wentBack(cached *meta.KafkaTopic) bool {
 		return true
 	}
 	now := c.topics.resources[cached.Metadata.Name]
-	if now != nil && now.Metadata.UID == cached.Metadata.UID {
-		return now.Metadata.Generation < cached.Metadata.Generation
-	}
-	return now != nil && now.Metadata.CreationTimestamp.Before(cached.Metadata.CreationTimestamp)
+	return now != nil && isOlder(now.Meta(), cached.Meta())
 }
 
 // noteLosses runs after each list, before the decisions. If the list is that of a rebuilt or restored

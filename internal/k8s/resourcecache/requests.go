@@ -18,7 +18,7 @@ import (
 // request is a write that makes a resource fit the data on the volume: a patch, a deletion, or
 // else a creation.
 type request struct {
-	resource *meta.KafkaTopic
+	resource meta.Object
 	patch    map[string]any
 	delete   bool
 }
@@ -107,7 +107,7 @@ type requester struct {
 
 	mu sync.Mutex
 	// +checklocks:mu
-	pending map[string]*request // by Kafka name
+	pending map[string]*request // by Kafka name, or by kind and name
 }
 
 func startRequester(store meta.ResourceStore, logger *slog.Logger, creationFailed func()) *requester {
@@ -169,7 +169,7 @@ func (r *requester) write(ctx context.Context, name string) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limits.TrashCoordinatorWait)
 	defer cancel()
-	if metadata := wanted.resource.Metadata; wanted.delete {
+	if metadata := wanted.resource.Meta(); wanted.delete {
 		err = r.store.Delete(ctx, meta.KindTopic, metadata.Name, metadata.UID)
 	} else if wanted.patch == nil {
 		if _, err = r.store.Create(ctx, wanted.resource); err != nil && !errors.Is(err, meta.ErrAlreadyExists) {
@@ -178,7 +178,7 @@ func (r *requester) write(ctx context.Context, name string) (err error) {
 	} else {
 		var patch []byte
 		if patch, err = json.Marshal(wanted.patch); err == nil {
-			_, err = r.store.Patch(ctx, meta.KindTopic, metadata.Name, patch)
+			_, err = r.store.Patch(ctx, wanted.resource.ResourceKind(), metadata.Name, patch)
 		}
 		if errors.Is(err, meta.ErrConflict) {
 			err = nil // the newer version leads to a new request
