@@ -98,7 +98,7 @@ func (c *Cache) objectChanges(kind meta.Kind, event meta.Event, why cause) []cha
 		}
 		return []change{{key: k}}
 	}
-	if old != nil && sameVersion(old, event.Object) {
+	if old != nil && sameVersion(old, event.Object) || c.keepsDefaults(event.Object) {
 		return nil
 	}
 	if config, ok := event.Object.(*meta.KafkaBrokerConfig); ok && len(config.LiteralPasswords()) > 0 {
