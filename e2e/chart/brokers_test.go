@@ -19,10 +19,11 @@ broker: {replicas: 3}
 networkPolicy: {enabled: true}
 listeners:
   - {name: plain, port: 9092}
-  - {name: nodes, port: 9094, type: nodePort, nodePort: 30110}
+  - {name: nodes, port: 9094, type: nodePort, nodePort: 30110, authentication: none}
   - name: public
     port: 9095
     type: loadBalancer
+    authentication: none
     advertisedHost: kafka-{broker}.example.test
     annotations: {example.test/hostname: "kafka-{broker}.example.test"}
     tls: {issuerRef: {name: ca}}

@@ -33,15 +33,17 @@ fullnameOverride: a-name-that-is-as-long-as-the-chart-allows-046
 clusterName: blue
 clusterDomain: example.test
 watchNamespaces: [shop, streams, "123"]
+namespacePrefixes: {shop: [carts, shop.], "123": ["*"]}
 listeners:
   - {name: plain, port: 9092, networkPolicyPeers: [{podSelector: {matchLabels: {team: a}}}]}
   - {name: "on", port: 9093, authentication: scram-sha-512, advertisedHost: kafka.example.test}
-  - {name: by-node, port: 9094, type: nodePort, nodePort: 30094, externalTrafficPolicy: Local}
-  - {name: by-node-name, port: 9095, type: nodePort, nodePort: 30095, advertisedHost: "2001:db8::1", advertisedPort: 443}
-  - {name: by-address, port: 9096, type: loadBalancer, loadBalancerIP: 192.0.2.7, loadBalancerSourceRanges: [192.0.2.0/24]}
+  - {name: by-node, port: 9094, type: nodePort, nodePort: 30094, externalTrafficPolicy: Local, authentication: none}
+  - {name: by-node-name, port: 9095, type: nodePort, nodePort: 30095, advertisedHost: "2001:db8::1", advertisedPort: 443, authentication: none}
+  - {name: by-address, port: 9096, type: loadBalancer, loadBalancerIP: 192.0.2.7, loadBalancerSourceRanges: [192.0.2.0/24], authentication: none}
   - name: fourteen-chars
     port: 9097
     type: loadBalancer
+    authentication: none
     advertisedHost: lb.example.test
     advertisedPort: 19097
     loadBalancerClass: example.test/lb
@@ -77,7 +79,8 @@ pyroscope:
 	"all namespaces": `
 image: {digest: "sha256:` + strings.Repeat("0", 64) + `"}
 watchNamespaces: ["*"]
-listeners: [{name: outside, port: 9094, type: nodePort, nodePort: 30096}]
+namespacePrefixes: {"*": ["{namespace}."]}
+listeners: [{name: outside, port: 9094, type: nodePort, nodePort: 30096, authentication: none}]
 storage: {existingClaim: mine}
 broker: {replicas: 0}
 operator: {replicas: 2}

@@ -32,6 +32,7 @@ listeners:
   - name: edge
     port: 9094
     type: clusterIP
+    authentication: none
     bootstrapHost: kafka.example.test
     advertisedHost: kafka-{broker}.example.test
     advertisedPort: 443
@@ -94,6 +95,7 @@ listeners:
   - name: edge
     port: 9094
     type: clusterIP
+    authentication: none
     advertisedHost: kafka.example.test
     advertisedPort: 443
     tls: {secretName: edge}
@@ -125,7 +127,7 @@ func TestRefusedClusterIPListeners(t *testing.T) {
 		routed = route + tls + "advertisedPort: 443, "
 	)
 	listener := func(fields string) string {
-		return "listeners:\n- {name: a, port: 9092, type: clusterIP, " + fields + "}\n"
+		return "listeners:\n- {name: a, port: 9092, type: clusterIP, authentication: none, " + fields + "}\n"
 	}
 	checkRefusals(t, chart, map[string]string{
 		listener("nodePort: 30092"):                    "nodePort does not apply to the type clusterIP",

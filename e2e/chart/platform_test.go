@@ -65,6 +65,8 @@ func TestNotesSayWhoSeesTheConsole(t *testing.T) {
 		"{}":                                   "Every pod that reaches port 8080",
 		"authorization: {enabled: true}":       "Callers from other pods must log in",
 		"config: {http.console.enable: false}": "",
+
+		"listeners: [{name: a, port: 9092, authentication: plain}]": "Callers from other pods must log in",
 	} {
 		notes, err := helm(t, values, "install", "kaas", chart, "--dry-run=client")
 		process.Must(t, err)

@@ -41,7 +41,7 @@ func TestSchemaRegistryHasItsPorts(t *testing.T) {
 	}
 	for _, listeners := range []string{
 		"listeners: [{name: a, port: 9092}]",
-		"listeners: [{name: a, port: 9092, type: nodePort, nodePort: 30092}]",
+		"listeners: [{name: a, port: 9092, type: nodePort, nodePort: 30092, authentication: none}]",
 	} {
 		text := template(t, schemasOn+policy+listeners)
 		for want, count := range map[string]int{

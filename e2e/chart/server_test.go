@@ -75,6 +75,9 @@ func TestWithAPIServer(t *testing.T) {
 	process.Must(t, err)
 	t.Cleanup(env.Stop)
 	process.Must(t, env.Apply(t.Context(), "default", fixtures))
+	// The ServiceMonitor's user needs its CRD before the installation.
+	_, err = env.Kubectl(t.Context(), "apply", "--server-side", "-f", chart+"/crds/kaas.io_kafkausers.yaml")
+	process.Must(t, err)
 	_, err = env.Kubectl(t.Context(), "wait", "crd", "--all", "--for", "condition=Established")
 	process.Must(t, err)
 
@@ -93,7 +96,7 @@ func TestWithAPIServer(t *testing.T) {
 		_, err := helm(t, values, verb, name, chart, "--namespace", "streams", "--kubeconfig", env.Kubeconfig)
 		return err
 	}
-	process.Must(t, release("install", "kaas", "watchNamespaces: [shop]"))
+	process.Must(t, release("install", "kaas", "{watchNamespaces: [shop], namespacePrefixes: {shop: [carts]}}"))
 	t.Run("Gateway API", func(t *testing.T) { checkGatewayAPI(t, env) })
 	t.Run("as a dependency", func(t *testing.T) { checkDependency(t, env) })
 	t.Run("rights", func(t *testing.T) { checkRights(t, env) })
@@ -101,7 +104,7 @@ func TestWithAPIServer(t *testing.T) {
 		if err := release("install", "second", "{}"); err == nil || !strings.Contains(err.Error(), "kaas-broker-passwords") {
 			t.Errorf("got %v, want a conflict about the Secret", err)
 		}
-		process.Must(t, release("install", "second", "{clusterName: second, watchNamespaces: [shop]}"))
+		process.Must(t, release("install", "second", "{clusterName: second, watchNamespaces: [shop], namespacePrefixes: {shop: [carts]}}"))
 	})
 	t.Run("several brokers need a claim that is ReadWriteMany", func(t *testing.T) {
 		if err := release("upgrade", "kaas", shared); err == nil || !strings.Contains(err.Error(), "the claim kaas-data is not ReadWriteMany") {

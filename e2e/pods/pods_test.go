@@ -42,6 +42,8 @@ const values = `
 image: {tag: test, pullPolicy: Never}
 storage: {className: local, accessModes: [ReadWriteMany]}
 watchNamespaces: [shop]
+namespacePrefixes: {shop: [carts, checkout]}
+authorization: {superUsers: ["User:ANONYMOUS"]}
 argocd: {enabled: true}
 schemaRegistry: {enabled: true}
 broker: {readinessProbe: {periodSeconds: 1}, env: [{name: AWS_EC2_METADATA_DISABLED, value: "true"}]}
@@ -49,8 +51,8 @@ operator: {readinessProbe: {periodSeconds: 1}}
 listeners:
   - {name: plain, port: 9092}
   - {name: login, port: 9093, authentication: scram-sha-512}
-  - {name: via-node, port: 9094, type: nodePort, nodePort: 30094}
-  - {name: via-balancer, port: 9095, type: loadBalancer, loadBalancerIP: ` + balancerIP + `, advertisedPort: 19095}
+  - {name: via-node, port: 9094, type: nodePort, nodePort: 30094, authentication: none}
+  - {name: via-balancer, port: 9095, type: loadBalancer, loadBalancerIP: ` + balancerIP + `, advertisedPort: 19095, authentication: none}
 config:
   auto.create.topics.enable: false
   log.retention.ms: 2592000000

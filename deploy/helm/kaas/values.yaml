@@ -27,14 +27,21 @@ clusterName: ""
 # Further namespaces whose topics, users and schemas this cluster takes. They must exist. ["*"] means all.
 watchNamespaces: []
 
+# The prefixes of names that each watched namespace owns. Its resources name only topics, subjects, users, groups and
+# transactional ids below them. The key "*" stands for the namespaces that are not listed, and {namespace} for their
+# name. The prefix "*" trusts a namespace with the whole cluster.
+# For example: {team-a: [payments, billing.], "*": ["{namespace}."]}
+namespacePrefixes: {}
+
 # The DNS domain of the Kubernetes cluster, for advertised addresses.
 clusterDomain: cluster.local
 
 # name:               lower-case letters, digits and "-"; at most 15 characters
 # port:               1024 or above
 # type:               internal (default), nodePort, loadBalancer, or clusterIP for a gateway or proxy in front
-# authentication:     none (default), tls (client certificates), or one or a list of the SASL logins scram-sha-512,
-#                     scram-sha-256, plain, oauth and service-account
+# authentication:     none, tls (client certificates), or one or a list of the SASL logins scram-sha-512,
+#                     scram-sha-256, plain, oauth and service-account. The default is none, but a listener for clients
+#                     outside the Kubernetes cluster has no default.
 # tls:                encrypts the listener. It needs secretName or issuerRef.
 #   secretName:         a Secret with tls.crt and tls.key
 #   issuerRef:          {name, kind, group} of a cert-manager issuer, for which the chart creates a Certificate
@@ -81,10 +88,11 @@ schemaRegistry:
   # Internal listeners come before the others.
   listener: ""
 
-# Enforces the ACLs of KafkaUsers. To turn it off again, also set authorizer.class.name: "" in config.
+# Enforces the ACLs of KafkaUsers.
 authorization:
-  enabled: false
-  # Principals such as User:admin.
+  # auto: as soon as a listener has logins. To turn it off again, also set authorizer.class.name: "" in config.
+  enabled: auto
+  # Principals such as User:admin. The clients of a listener without logins are User:ANONYMOUS.
   superUsers: []
 
 # Further keys of server.properties (docs/reference/configuration.md), for example log.retention.hours: 72.
@@ -258,7 +266,8 @@ networkPolicy:
   # Who may reach /metrics and the console. Empty: the pods of this namespace.
   metricsPeers: []
 
-# Needs the CRDs of the Prometheus operator.
+# Needs the CRDs of the Prometheus operator. With authorization, the chart adds the KafkaUser PREFIX-metrics, which may
+# describe everything, and Prometheus logs in with it.
 serviceMonitor:
   enabled: false
   interval: 30s

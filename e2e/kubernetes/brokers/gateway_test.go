@@ -36,6 +36,7 @@ listeners:
   - name: edge
     port: 9094
     type: clusterIP
+    authentication: none
     bootstrapHost: kafka.example.test
     advertisedHost: kafka-{broker}.example.test
     advertisedPort: 443

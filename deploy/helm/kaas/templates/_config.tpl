@@ -44,7 +44,8 @@ what `--set config.log.retention.hours=72` produces.
       "peer.address" "the chart (port 9091)" "advertised.port.per.node" "listeners"
       "object.storage.url" "objectStorage" "object.storage.cache.dir" "objectStorage" "object.storage.cache.bytes" "objectStorage"
       "mirror.source.config" "mirror.sourceSecret"
-      "kubernetes.cluster.name" "clusterName" "kubernetes.watch.namespaces" "watchNamespaces" -}}
+      "kubernetes.cluster.name" "clusterName" "kubernetes.watch.namespaces" "watchNamespaces"
+      "kubernetes.namespace.prefixes" "namespacePrefixes" -}}
 {{- /* A volume that has had a bucket starts without one only if the key is there. */ -}}
 {{- if and (not (.Values.objectStorage).url) (eq (toString (get $keys "object.storage.url")) "") -}}
   {{- $_ := unset $owners "object.storage.url" -}}
@@ -74,8 +75,12 @@ what `--set config.log.retention.hours=72` produces.
 {{- include "kaas.mirrorKeys" (list . $own) -}}
 {{- include "kaas.schemaKeys" (list . $own) -}}
 {{- $optional := dict "kubernetes.cluster.name" .Values.clusterName "kubernetes.watch.namespaces" .Values.watchNamespaces -}}
-{{- if .Values.authorization.enabled -}}
+{{- $_ := set $optional "kubernetes.namespace.prefixes" (include "kaas.namespacePrefixes" .) -}}
+{{- $authorization := include "kaas.authorization" . | fromJson -}}
+{{- if $authorization.byChart -}}
   {{- $_ := set $own "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer" -}}
+{{- end -}}
+{{- if $authorization.enabled -}}
   {{- $_ := set $optional "super.users" (join ";" .Values.authorization.superUsers) -}}
 {{- else if .Values.authorization.superUsers -}}
   {{- fail "authorization.superUsers needs authorization.enabled=true; without it every client may do everything" -}}

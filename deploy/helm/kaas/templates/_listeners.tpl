@@ -11,12 +11,14 @@ and the fields that kaas.listenerTargets and kaas.listenerSecurity add.
 {{- define "kaas.listeners" -}}
 {{- $name := include "kaas.fullname" . -}}
 {{- $items := list -}}
+{{- $unstated := list -}}
 {{- $replicas := max 1 (int .Values.broker.replicas) | int -}}
 {{- $taken := dict "port 9091" "the traffic between brokers" "name peer" "the traffic between brokers" "port 8080" "the HTTP endpoint" "name http" "the HTTP endpoint" "name headless" "a Service of the chart" "name operator" "a Service of the chart" -}}
 {{- if (.Values.schemaRegistry).enabled -}}
   {{- $_ := merge $taken (dict "port 8081" "the schema registry" "name schema-registry" "the schema registry") -}}
 {{- end -}}
 {{- range .Values.listeners -}}
+  {{- $statesAuthentication := hasKey . "authentication" -}}
   {{- $l := merge (deepCopy .) (dict "type" "internal" "authentication" "none") -}}
   {{- $what := printf "listener %q" $l.name -}}
   {{- range $field := list "name" "port" -}}
@@ -63,9 +65,13 @@ and the fields that kaas.listenerTargets and kaas.listenerSecurity add.
   {{- $_ := set $l "inCluster" (or (eq $l.type "internal") (and (eq $l.type "clusterIP") (not $l.advertisedHost))) -}}
   {{- include "kaas.listenerTargets" (list $l $replicas $taken) -}}
   {{- include "kaas.listenerSecurity" (list $ $l) -}}
+  {{- if not (or $l.inCluster $l.requiresLogin $statesAuthentication) -}}{{- $unstated = append $unstated $what -}}{{- end -}}
   {{- /* Brackets are needed for IPv6 and allowed for IPv4; the node's address may be either. */ -}}
   {{- if or (contains ":" $host) (eq $host "$(HOST_IP)") -}}{{- $host = printf "[%s]" $host -}}{{- end -}}
   {{- $items = append $items (merge (dict "address" (printf "%s:%d" $host (int ($l.advertisedPort | default $port)))) $l) -}}
+{{- end -}}
+{{- with $unstated -}}
+  {{- fail (printf "%s: clients outside the Kubernetes cluster would need no login. Add `authentication: scram-sha-512`, or `authentication: none` to admit everyone who reaches it" (join ", " .)) -}}
 {{- end -}}
 {{- dict "items" $items | toJson -}}
 {{- end -}}

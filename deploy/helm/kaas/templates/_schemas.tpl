@@ -15,8 +15,7 @@ Internal listeners come first, because their certificates name the registry's Se
   {{- $name := .Values.schemaRegistry.listener -}}
   {{- $chosen := dict -}}
   {{- range $listeners -}}
-    {{- $requiresLogin := or .mechanisms (eq ((.tls).clientAuth | default "") "required") -}}
-    {{- if and (not $chosen) (or (eq .name ($name | default "")) (and (not $name) $requiresLogin)) -}}{{- $chosen = . -}}{{- end -}}
+    {{- if and (not $chosen) (or (eq .name ($name | default "")) (and (not $name) .requiresLogin)) -}}{{- $chosen = . -}}{{- end -}}
   {{- end -}}
   {{- if and $name (not $chosen) -}}{{- fail (printf "schemaRegistry.listener: there is no listener %q" $name) -}}{{- end -}}
   {{- $chosen = $chosen | default (first $listeners) -}}

@@ -1,8 +1,9 @@
 {{/*
 Checks the TLS and logins of a listener; takes (list $ LISTENER). It fills in the defaults of tls and adds:
-  protocol    its security protocol
-  mechanisms  its SASL mechanisms
-  keys        its lines of server.properties
+  protocol       its security protocol
+  mechanisms     its SASL mechanisms
+  requiresLogin  whether it refuses anonymous clients
+  keys           its lines of server.properties
 */}}
 {{- define "kaas.listenerSecurity" -}}
 {{- $root := first . -}}
@@ -69,6 +70,7 @@ Checks the TLS and logins of a listener; takes (list $ LISTENER). It fills in th
 {{- range $key, $value := $keys -}}{{- $_ := set $prefixed (printf "listener.name.%s.%s" (lower $l.kafkaName) $key) $value -}}{{- end -}}
 {{- $_ := set $l "keys" $prefixed -}}
 {{- $_ := set $l "mechanisms" $mechanisms -}}
+{{- $_ := set $l "requiresLogin" (or (not (empty $mechanisms)) (eq (($l.tls).clientAuth | default "") "required")) -}}
 {{- $_ := set $l "protocol" (print (ternary "" "SASL_" (empty $mechanisms)) (ternary "SSL" "PLAINTEXT" (hasKey $l "tls"))) -}}
 {{- end -}}
 
