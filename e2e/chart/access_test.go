@@ -87,11 +87,14 @@ func TestServiceMonitorLogins(t *testing.T) {
 	const on = "serviceMonitor: {enabled: true}\n"
 	const acls = "authorization: {enabled: true}\n"
 	const basic = "http: {basicAuthSecret: mine}\n"
+	const loginsOnly = "authorization: {enabled: false}\nlisteners: [{name: a, port: 9092, authentication: plain}]\n"
 	for _, c := range []struct{ values, broker, operator string }{
 		{on, "", ""},
 		{on + basic, "mine", "mine"},
 		{on + acls, "kaas-metrics", ""},
 		{on + acls + basic, "kaas-metrics", "mine"},
+		{on + loginsOnly, "kaas-metrics", ""},
+		{on + loginsOnly + basic, "mine", "mine"},
 	} {
 		text := template(t, c.values)
 		var got []string

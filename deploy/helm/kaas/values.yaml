@@ -266,8 +266,8 @@ networkPolicy:
   # Who may reach /metrics and the console. Empty: the pods of this namespace.
   metricsPeers: []
 
-# Needs the CRDs of the Prometheus operator. With authorization, the chart adds the KafkaUser PREFIX-metrics, which may
-# describe everything, and Prometheus logs in with it.
+# Needs the CRDs of the Prometheus operator. Where the names of topics and groups need a login, the chart adds the
+# KafkaUser PREFIX-metrics for Prometheus, which may describe everything.
 serviceMonitor:
   enabled: false
   interval: 30s

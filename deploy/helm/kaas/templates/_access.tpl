@@ -1,20 +1,22 @@
 {{/*
-Whether ACLs are enforced, as JSON:
+Who gets in, as JSON:
   enabled  the brokers have an authorizer
   byChart  the chart sets authorizer.class.name. With `auto`, it leaves that to a config that has the key.
+  closed   every listener requires a login, so the console and the named metrics do too
 */}}
 {{- define "kaas.authorization" -}}
 {{- $keys := dict -}}
 {{- include "kaas.flatten" (list $keys "" .Values.config) -}}
 {{- $mode := toString .Values.authorization.enabled -}}
 {{- $byChart := eq $mode "true" -}}
-{{- if and (eq $mode "auto") (not (hasKey $keys "authorizer.class.name")) -}}
-  {{- range (include "kaas.listeners" . | fromJson).items -}}
-    {{- if or .mechanisms (.tls).clientCASecret -}}{{- $byChart = true -}}{{- end -}}
-  {{- end -}}
+{{- $automatic := and (eq $mode "auto") (not (hasKey $keys "authorizer.class.name")) -}}
+{{- $closed := true -}}
+{{- range (include "kaas.listeners" . | fromJson).items -}}
+  {{- if and $automatic (or .mechanisms (.tls).clientCASecret) -}}{{- $byChart = true -}}{{- end -}}
+  {{- if not .requiresLogin -}}{{- $closed = false -}}{{- end -}}
 {{- end -}}
 {{- $byConfig := not (empty (get $keys "authorizer.class.name")) -}}
-{{- dict "enabled" (or $byChart $byConfig) "byChart" $byChart | toJson -}}
+{{- dict "enabled" (or $byChart $byConfig) "byChart" $byChart "closed" $closed | toJson -}}
 {{- end -}}
 
 {{/* The value of kubernetes.namespace.prefixes. It fails if a watched namespace has no prefix. */}}

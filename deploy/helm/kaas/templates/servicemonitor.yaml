@@ -1,7 +1,11 @@
 {{- if .Values.serviceMonitor.enabled -}}
 {{- $name := include "kaas.fullname" . -}}
 {{- $labels := include "kaas.labels" (list . "metrics") -}}
-{{- $user := ternary (print $name "-metrics") "" (include "kaas.authorization" . | fromJson).enabled -}}
+{{- $authorization := include "kaas.authorization" . | fromJson -}}
+{{- $user := "" -}}
+{{- if or $authorization.enabled (and $authorization.closed (not (.Values.http).basicAuthSecret)) -}}
+  {{- $user = print $name "-metrics" -}}
+{{- end -}}
 {{- /* One for each component, because only brokers know KafkaUsers. */ -}}
 {{- range $component := list "broker" "operator" }}
 ---
@@ -51,7 +55,7 @@ metadata:
 spec:
   authentication: {type: scram-sha-512}
   {{- /* With this key, an ACL on every name would take all resources from everyone else. */}}
-  {{- if ne (get $keys "allow.everyone.if.no.acl.found" | toString | lower) "true" }}
+  {{- if and $authorization.enabled (ne (get $keys "allow.everyone.if.no.acl.found" | toString | lower) "true") }}
   authorization:
     type: simple
     acls:
