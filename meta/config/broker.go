@@ -256,6 +256,8 @@ type Broker struct {
 	// cluster mode
 	KubernetesClusterName     string   `key:"kubernetes.cluster.name"`     // see KubernetesCluster
 	KubernetesWatchNamespaces []string `key:"kubernetes.watch.namespaces"` // "*" is all
+
+	KubernetesNamespacePrefixes []string `key:"kubernetes.namespace.prefixes"` // see PrefixesOf
 	PeerAddress               string   `key:"peer.address"`
 	AutoLeaderRebalanceEnable bool     `key:"auto.leader.rebalance.enable"`
 	BrokerSessionTimeoutMs    int32    `key:"broker.session.timeout.ms"`
