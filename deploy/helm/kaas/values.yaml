@@ -28,7 +28,7 @@ clusterName: ""
 watchNamespaces: []
 
 # The prefixes of names that each watched namespace owns. Its resources name only topics, subjects, users, groups and
-# transactional ids below them. The key "*" stands for the namespaces that are not listed, and {namespace} for their
+# transactional ids below them. The key "*" stands for every namespace, and {namespace} for its
 # name. The prefix "*" trusts a namespace with the whole cluster.
 # For example: {team-a: [payments, billing.], "*": ["{namespace}."]}
 namespacePrefixes: {}
