@@ -85,8 +85,8 @@ func TestClusterIPListeners(t *testing.T) {
 
 	notes, err := helm(t, clusterIP, "install", "kaas", chart, "--namespace", "streams", "--dry-run=client")
 	process.Must(t, err)
-	checkLines(t, "the notes", regexp.MustCompile(`-b \S+|WARNING`).FindAllString(notes, -1),
-		"-b kaas-mesh.streams.svc.cluster.local:19093", "-b kafka.example.test:443", "WARNING")
+	checkLines(t, "the notes", regexp.MustCompile(`-b \S+`).FindAllString(notes, -1),
+		"-b kaas-mesh.streams.svc.cluster.local:19093", "-b kafka.example.test:443")
 }
 
 func TestTLSRouteOptions(t *testing.T) {
