@@ -153,6 +153,9 @@ func (s *Store) firstScan(now time.Time) error {
 		if s.places[key] == nil && entry.LostSince.IsZero() {
 			lost := *entry
 			lost.LostSince = now
+			if key.Kind == meta.KindUser { // the next user of the name must not get this one's password
+				lost.UID = uuid.NewString()
+			}
 			if err := s.journal.put(&lost, false); err != nil {
 				return err
 			}
