@@ -258,10 +258,10 @@ type Broker struct {
 	KubernetesWatchNamespaces []string `key:"kubernetes.watch.namespaces"` // "*" is all
 
 	KubernetesNamespacePrefixes []string `key:"kubernetes.namespace.prefixes"` // see PrefixesOf
-	PeerAddress               string   `key:"peer.address"`
-	AutoLeaderRebalanceEnable bool     `key:"auto.leader.rebalance.enable"`
-	BrokerSessionTimeoutMs    int32    `key:"broker.session.timeout.ms"`
-	BrokerHeartbeatIntervalMs int32    `key:"broker.heartbeat.interval.ms"`
+	PeerAddress                 string   `key:"peer.address"`
+	AutoLeaderRebalanceEnable   bool     `key:"auto.leader.rebalance.enable"`
+	BrokerSessionTimeoutMs      int32    `key:"broker.session.timeout.ms"`
+	BrokerHeartbeatIntervalMs   int32    `key:"broker.heartbeat.interval.ms"`
 
 	// protocolOf is listener.security.protocol.map.
 	protocolOf map[string]string
