@@ -28,6 +28,7 @@ const netEnrollments = 8
 // listener is a socket that listens.
 type listener struct {
 	*net.TCPListener
+	name        string
 	lostControl string      // see unpace
 	tls         *tls.Config // nil: plaintext
 
@@ -73,7 +74,7 @@ func listen(l Listener, config *Config) (*listener, error) {
 			return nil, errors.Join(fmt.Errorf("listener %s: socket.listen.backlog.size=%d: %w", l.Name, config.ListenBacklog, err), tcp.Close())
 		}
 	}
-	return &listener{TCPListener: tcp, lostControl: lost, tls: l.TLS}, nil
+	return &listener{TCPListener: tcp, name: l.Name, lostControl: lost, tls: l.TLS}, nil
 }
 
 // setBacklog calls listen(2) again, which on Linux only changes the length of the accept queue. Package net has no option for it.

@@ -33,7 +33,7 @@ type FileRange struct {
 type Listener struct {
 	Name    string // Kafka listener name, PLAINTEXT
 	Network string // tcp, tcp4, tcp6
-	Address string // host:port; an empty host is every address, port 0 is any free port
+	Address string // host:port; an empty host is every address, localhost is 127.0.0.1 and ::1, port 0 is any free port
 	// TLS makes the listener serve TLS; nil is plaintext. Its callbacks run on the goroutine of a
 	// handshake, never on an event loop. Use GetConfigForClient to rotate certificates.
 	TLS *tls.Config

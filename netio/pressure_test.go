@@ -154,11 +154,11 @@ func TestLateConnectionsStartNarrow(t *testing.T) {
 		c.Close()
 	}
 	testutil.Await(t, "all to close", func() bool { return server.Stats().Connections == 0 })
-	server.sizeFirstWindows(server.listeners["PLAINTEXT"])
+	server.sizeFirstWindows(server.listeners[0])
 	if isNarrow(dial(t, addr), 1) {
 		t.Error("a connection starts narrow after the crowd has gone")
 	}
-	testutil.Must(t, withDescriptor(server.listeners["PLAINTEXT"], func(fd int) error {
+	testutil.Must(t, withDescriptor(server.listeners[0], func(fd int) error {
 		locks, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
 		if locks != 0 {
 			t.Errorf("SO_BUF_LOCK is %d, so the kernel does not tune new connections", locks)

@@ -9,7 +9,7 @@ import (
 	"kaas/internal/testkit/testutil"
 )
 
-var loopback = netip.MustParseAddr("127.0.0.1")
+var loopbackIP = netip.MustParseAddr("127.0.0.1")
 
 func noLimits() ConnectionLimits {
 	return ConnectionLimits{ListenerLimits: ListenerLimits{Max: Unlimited, CreationRate: Unlimited}, MaxPerIP: Unlimited}
@@ -18,13 +18,13 @@ func noLimits() ConnectionLimits {
 func TestPerIPOverrides(t *testing.T) {
 	t.Parallel()
 	limits := noLimits()
-	limits.MaxPerIP, limits.Overrides = 0, map[netip.Addr]int{loopback: 3}
+	limits.MaxPerIP, limits.Overrides = 0, map[netip.Addr]int{loopbackIP: 3}
 	server, addr := startServer(t, &testHandler{frame: echo}, func(c *Config) { c.ConnectionLimits = &limits })
 	for range 3 {
 		expectEcho(t, dial(t, addr))
 	}
 	expectClosed(t, dial(t, addr))
-	limits.Overrides[loopback] = 4
+	limits.Overrides[loopbackIP] = 4
 	server.SetConnectionLimits(limits)
 	expectEcho(t, dial(t, addr))
 	if verdict := server.quota.enter("PLAINTEXT", netip.MustParseAddr("127.0.0.2"), nil); verdict != tooManyFromIP {
@@ -88,7 +88,7 @@ func TestIPConnectionRate(t *testing.T) {
 	t.Parallel()
 	server, addr := startServer(t, &testHandler{frame: echo}, nil)
 	var lifted atomic.Bool
-	server.LimitIPConnectionRate(func(ip netip.Addr) (float64, bool) { return 0.001, ip == loopback && !lifted.Load() })
+	server.LimitIPConnectionRate(func(ip netip.Addr) (float64, bool) { return 0.001, ip == loopbackIP && !lifted.Load() })
 	expectEcho(t, dial(t, addr))
 	refused := dial(t, addr)
 	testutil.Await(t, "the second is refused", func() bool { return server.Stats().RefusedByRate == 1 })
@@ -102,7 +102,7 @@ func TestIPRatesCountOnlyAdmittedConnections(t *testing.T) {
 	var rates ipRates
 	now, passed := time.Now(), 0
 	for range 10_000 { // 100 attempts per second
-		if rates.take(now, loopback, 2) == 0 {
+		if rates.take(now, loopbackIP, 2) == 0 {
 			passed++
 		}
 		now = now.Add(10 * time.Millisecond)
@@ -116,7 +116,7 @@ func TestIPRatesCountOnlyAdmittedConnections(t *testing.T) {
 	}
 	rates.mu.Lock()
 	defer rates.mu.Unlock()
-	if _, kept := rates.previous[loopback]; kept || len(rates.current) != 1 {
+	if _, kept := rates.previous[loopbackIP]; kept || len(rates.current) != 1 {
 		t.Error("an address that stopped connecting is still kept")
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/loopback"
 	"kaas/internal/base/millis"
 	"kaas/internal/base/monotonic"
 )
@@ -22,9 +23,9 @@ import (
 // Server serves all listeners.
 type Server struct {
 	config    Config
-	listeners map[string]*listener // by name; immutable
-	addrs     map[string]net.Addr  // immutable
-	loops     []*loop              // immutable
+	listeners []*listener         // immutable; several may have one name
+	addrs     map[string]net.Addr // immutable
+	loops     []*loop             // immutable
 	engine    *engine
 	writable  *writePoller
 	quota     *quota
@@ -103,7 +104,6 @@ func Start(config Config) (*Server, error) {
 	}
 	s := &Server{
 		config:      config,
-		listeners:   map[string]*listener{},
 		addrs:       map[string]net.Addr{},
 		quota:       newQuota(config.MaxConnections, config.MaxConnectionsPerIP),
 		frames:      newFrameMemory(config.Memory.Requests),
@@ -140,9 +140,9 @@ func Start(config Config) (*Server, error) {
 		return nil, errors.Join(err, s.closeListeners())
 	}
 	go s.janitor()
-	for name, l := range s.listeners {
+	for _, l := range s.listeners {
 		s.acceptors.Add(1)
-		go s.accept(name, l)
+		go s.accept(l.name, l)
 	}
 	return s, nil
 }
@@ -187,15 +187,18 @@ func (c *Config) complete() error {
 
 func (s *Server) listenAll() error {
 	for _, l := range s.config.Listeners {
-		if _, twice := s.listeners[l.Name]; twice {
+		if _, twice := s.addrs[l.Name]; twice {
 			return fmt.Errorf("listener %s is configured twice", l.Name)
 		}
-		listener, err := listen(l, &s.config)
+		sockets, err := loopback.Listen(l.Address, func(address string) (*listener, error) {
+			l.Address = address
+			return listen(l, &s.config)
+		})
 		if err != nil {
 			return err
 		}
-		s.listeners[l.Name] = listener
-		s.addrs[l.Name] = listener.Addr()
+		s.listeners = append(s.listeners, sockets...)
+		s.addrs[l.Name] = sockets[0].Addr()
 	}
 	return nil
 }

@@ -1,4 +1,5 @@
-// Package loopback finds addresses on which a child process can listen later.
+// Package loopback listens on both loopback addresses, and finds addresses on which a child process
+// can listen later.
 package loopback
 
 import (
