@@ -220,3 +220,18 @@ func TestUpdate(t *testing.T) {
 		t.Error("a client of a removed authority connects")
 	}
 }
+
+func TestTrustStoreCannotBeDroppedAtRunTime(t *testing.T) {
+	l, err := New("X", "SSL", trusting("trust.jks", ""), discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before := l.current.Load()
+	without := javaStore("openssl.p12").with("client.auth", "required")
+	if err := l.Check(without); err == nil || !strings.Contains(err.Error(), "there is no trust store") {
+		t.Errorf("the check returned %v", err)
+	}
+	if l.Update(without); l.current.Load() != before {
+		t.Error("the listener took a configuration without a trust store")
+	}
+}

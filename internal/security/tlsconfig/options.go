@@ -104,7 +104,13 @@ func (c *loaded) setClientAuth(o options) error {
 	}
 	c.config.VerifyConnection = c.verifyClient // crypto/tls also calls it for a resumed session
 	if !o.trustStore.location.isSet() && !o.trusted.isSet() {
-		c.warnf("there is no trust store, so client certificates of every public certificate authority are accepted; set %s", o.trustStore.location.key)
+		prefix := strings.TrimSuffix(o.clientAuth.key, "ssl.client.auth")
+		if o.trustStore.location.key != "ssl.truststore.location" { // the listener's empty value hides the plain key
+			prefix = strings.TrimSuffix(o.trustStore.location.key, "ssl.truststore.location")
+		}
+		return fmt.Errorf("%s asks for client certificates, but there is no trust store to check them against; "+
+			"name the authority that signs them with %[2]sssl.truststore.type=PEM and %[2]sssl.truststore.location=clients-ca.crt, "+
+			"or set %[1]s=none", o.clientAuth.key, prefix)
 	}
 	return nil
 }

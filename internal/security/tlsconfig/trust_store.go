@@ -8,7 +8,7 @@ import (
 )
 
 // loadTrustStore takes what Java trusts: the certificate entries, and each key's own certificate.
-// Without a trust store, the system's authorities are trusted as in Kafka.
+// Without a trust store, a client trusts the system's authorities. A listener must have one.
 func (c *loaded) loadTrustStore(o options, f files) (err error) {
 	var in *contents
 	switch {
