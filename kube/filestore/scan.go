@@ -74,24 +74,22 @@ func (s *Store) walkDir(dir string, depth int, found map[string]vfs.Entry) error
 	s.dirs, s.mounts[dir] = append(s.dirs, dir), mount
 	for _, entry := range entries {
 		path := filepath.Join(dir, entry.Name)
-		switch {
-		case strings.HasPrefix(entry.Name, "."):
-		case entry.Dir && entry.Link && !s.exists(filepath.Join(dir, projectionLink, entry.Name)):
-			// It leads back into the tree or out of it, unless Kubernetes made it for
-			// a ConfigMap's items in a subdirectory.
+		switch kind := classify(s.fs, dir, depth, entry); {
+		case kind == entryForeign:
+		case kind == entryLinkedDir:
 			if !s.linksLogged[path] && len(s.linksLogged) < limits.ResourceFiles {
 				s.linksLogged[path] = true
 				s.logger.Warn("a link to a directory is not followed for resources; link to its files instead", "link", path)
 			}
 		case entry.Dir && s.files[path] != nil:
 			found[path] = vfs.Entry{Name: entry.Name, Dir: true} // it was a file: that is no removal
-		case entry.Dir:
-			if depth+1 == limits.ResourceDirDepth {
-				s.logger.Warn("a resource directory is nested too deep and is not read", "dir", path, "maxDepth", limits.ResourceDirDepth)
-			} else if err := s.walkDir(path, depth+1, found); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		case kind == entryTooDeep:
+			s.logger.Warn("a resource directory is nested too deep and is not read", "dir", path, "maxDepth", limits.ResourceDirDepth)
+		case kind == entryDir:
+			if err := s.walkDir(path, depth+1, found); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
-		case isResourceFileName(entry.Name):
+		default:
 			if len(found) == limits.ResourceFiles {
 				return fmt.Errorf("more than %d resource files", limits.ResourceFiles)
 			}

@@ -2,9 +2,7 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -22,9 +20,6 @@ import (
 	"kaas/logstore/layout"
 	"kaas/meta"
 )
-
-// backupDirectoryDepth ends a loop of symbolic links below resources/.
-const backupDirectoryDepth = 16
 
 // source is a standalone broker or a cluster.
 type source interface {
@@ -192,13 +187,8 @@ func isEmptyDir(dir string) bool {
 func (s *standalone) readResources(_ context.Context, m *manifest) error {
 	home := s.dirs[0]
 	m.NodeID, m.Files = s.meta.NodeID, nil
-	for _, name := range []string{layout.ResourcesName, layout.LocalResourcesName, layout.TrashName} {
-		if _, err := os.Lstat(filepath.Join(home, name)); errors.Is(err, fs.ErrNotExist) && name != layout.ResourcesName {
-			continue
-		}
-		if err := readTree(home, name, 0, &m.Files); err != nil {
-			return err
-		}
+	if err := readHomeFiles(home, &m.Files); err != nil {
+		return err
 	}
 	if err := readSchemaIDs(home, &m.Files); err != nil {
 		return err
@@ -210,45 +200,6 @@ func (s *standalone) readResources(_ context.Context, m *manifest) error {
 	var version int
 	_, _ = fmt.Sscan(string(ids), &version, &m.NextProducerID) // without it, the restore goes by the time
 	return ignoreAbsent(err)
-}
-
-// readTree reads the regular files below a directory. It follows symbolic links, and makes their
-// files read-only, which is how the broker treats a link.
-func readTree(root, dir string, depth int, into *[]file) error {
-	if depth > backupDirectoryDepth {
-		return fmt.Errorf("%s is nested too deeply; is there a loop of symbolic links?", filepath.Join(root, dir))
-	}
-	entries, err := os.ReadDir(filepath.Join(root, dir))
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		name := e.Name()
-		if name == ".git" || strings.HasPrefix(name, "..") || strings.HasSuffix(name, tmpSuffix) { // a ConfigMap's files have links beside "..data"
-			continue
-		}
-		path := filepath.Join(dir, name)
-		info, err := os.Stat(filepath.Join(root, path))
-		isLink := e.Type()&fs.ModeSymlink != 0
-		switch {
-		case isLink && errors.Is(err, fs.ErrNotExist):
-			continue
-		case err != nil:
-		case info.IsDir():
-			err = readTree(root, path, depth+1, into)
-		case info.Mode().IsRegular():
-			f := file{Path: path, Mode: info.Mode().Perm()}
-			if isLink {
-				f.Mode &^= 0o222
-			}
-			f.Content, err = vfs.ReadFile(vfs.OS, filepath.Join(root, path), limits.BackupFileBytes)
-			*into = append(*into, f)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // logVolume is the volume of a log directory. On the network, a call of the backup may get the error

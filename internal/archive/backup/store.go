@@ -191,12 +191,13 @@ func ignoreAbsent(err error) error {
 }
 
 // writeFile writes and syncs a file. The mode is set before the content, which may be secret.
+// Users outside the group get no access, whatever the original allowed.
 func writeFile(fsys vfs.FS, path string, content []byte, mode fs.FileMode) error {
 	f, err := fsys.OpenFile(path, vfs.Create|vfs.Truncate)
 	if err != nil {
 		return err
 	}
-	if err = unix.Fchmod(f.FD(), uint32(mode.Perm())); err != nil {
+	if err = unix.Fchmod(f.FD(), uint32(mode.Perm()&^0o007)); err != nil {
 		err = &fs.PathError{Op: "chmod", Path: path, Err: err}
 	} else if _, err = f.WriteAt(content, 0); err == nil {
 		err = f.Datasync()
