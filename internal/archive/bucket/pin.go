@@ -65,7 +65,7 @@ func (p Place) Pin(ctx context.Context, s objstore.Store, pin Pin) error {
 	if err := p.Volume.MakeDir(filepath.Dir(p.pinPath(pin))); err != nil {
 		return err
 	}
-	if err := p.Volume.PutIfAbsent(p.pinPath(pin), nil, 0o644); err != nil {
+	if err := p.Volume.PutIfAbsent(p.pinPath(pin), nil, 0o640); err != nil {
 		return err
 	}
 	cuts, err := Cuts(ctx, s)

@@ -44,7 +44,7 @@ func (p Place) put(name, content string) error {
 	if err := p.Volume.MakeDir(p.Dir); err != nil {
 		return err
 	}
-	return p.Volume.PutIfAbsent(filepath.Join(p.Dir, name), []byte(content), 0o644)
+	return p.Volume.PutIfAbsent(filepath.Join(p.Dir, name), []byte(content), 0o640)
 }
 
 // Terms returns the recorded terms, ascending. A volume that has never used a bucket has none.

@@ -41,7 +41,7 @@ func WriteTime(v uncached.Volume, name string, ms int64) error {
 	if err := v.MakeDir(filepath.Dir(name)); err != nil {
 		return err
 	}
-	return v.PutIfAbsent(name, EncodeTime(ms), 0o644)
+	return v.PutIfAbsent(name, EncodeTime(ms), 0o640)
 }
 
 // ReadTime returns what WriteTime has written, or Unknown.

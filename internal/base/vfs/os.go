@@ -17,7 +17,12 @@ var OS FS = osFS{}
 
 type osFS struct{}
 
-const openMode = 0o644
+// The modes of new directories and files, before the umask. Users outside the group get nothing.
+// Files need that too, because a log directory that somebody else made may be open to all.
+const (
+	dirMode  = 0o750
+	openMode = 0o640
+)
 
 func (osFS) OpenFile(name string, flag Flag) (File, error) {
 	mode := unix.O_CLOEXEC | unix.O_RDWR
@@ -88,10 +93,10 @@ func (osFS) Rename(from, to string) error {
 
 func (osFS) Remove(name string) error    { return os.Remove(name) }
 func (osFS) RemoveAll(name string) error { return os.RemoveAll(name) }
-func (osFS) MkdirAll(name string) error  { return os.MkdirAll(name, 0o755) }
+func (osFS) MkdirAll(name string) error  { return os.MkdirAll(name, dirMode) }
 
 func (osFS) Mkdir(name string) error {
-	err := at(name, func(dir int, rest string) error { return unix.Mkdirat(dir, rest, 0o755) })
+	err := at(name, func(dir int, rest string) error { return unix.Mkdirat(dir, rest, dirMode) })
 	if err != nil {
 		return pathError("mkdir", name, err)
 	}

@@ -150,7 +150,7 @@ func Create(volume uncached.Volume, dir string, state *State) error {
 		return err
 	}
 	h := header{number: 1, id: rand.Uint64(), snapshot: 1}
-	if err := volume.PutIfAbsent(f.path(entryName(1)), encodeEntry(&h, body), 0o644); err != nil {
+	if err := volume.PutIfAbsent(f.path(entryName(1)), encodeEntry(&h, body), 0o640); err != nil {
 		return err
 	}
 	if !volume.Local {

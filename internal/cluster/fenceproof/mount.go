@@ -78,7 +78,7 @@ func (m *Mount) Do(_ context.Context, step Step) (Outcome, error) {
 }
 
 func (m *Mount) create(name string, block []byte) error {
-	if err := m.files.PutIfAbsent(name, block, 0o664); err != nil {
+	if err := m.files.PutIfAbsent(name, block, 0o660); err != nil {
 		return err
 	}
 	reader, err := m.files.OpenBlock(name)

@@ -118,7 +118,7 @@ func (m *migration) claim(ctx context.Context, home Volume) (_ context.Context, 
 	}
 	number++
 	name, own := claimName(home, number), rand.Text()
-	if err := home.files.PutIfAbsent(name, []byte(own), 0o644); err != nil {
+	if err := home.files.PutIfAbsent(name, []byte(own), 0o640); err != nil {
 		return nil, nil, err
 	}
 	if found, err := home.files.ReadFile(name, uncached.BlockBytes); err != nil && !uncached.IsAbsent(err) {

@@ -226,7 +226,7 @@ func initialise(o Options, home mount) error {
 	}
 	for volumeName, id := range state.Volumes {
 		p := properties{clusterID: state.ClusterID, volumeID: id, volumeName: volumeName, homeID: id}
-		err = errors.Join(err, home.files.PutIfAbsent(name, p.encode(), 0o644))
+		err = errors.Join(err, home.files.PutIfAbsent(name, p.encode(), 0o640))
 	}
 	return err
 }
@@ -251,7 +251,7 @@ func (p *Pool) add(ctx context.Context, m mount, all []mount) error {
 		if err := m.create(); err != nil {
 			return err
 		}
-		return cmp.Or(m.files.PutIfAbsent(m.join(checkpoint.MetaName), added.encode(), 0o644), errLookAgain)
+		return cmp.Or(m.files.PutIfAbsent(m.join(checkpoint.MetaName), added.encode(), 0o640), errLookAgain)
 	case m.properties.homeID != p.Home().ID:
 		return fmt.Errorf("%s and %s belong to different pools; remove one of them from log.dirs", m.Path, p.Home().Path)
 	}

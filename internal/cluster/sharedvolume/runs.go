@@ -130,7 +130,7 @@ func (r *runWriter) begin() error {
 		}
 	}
 	// An empty file needs no block, and already tells this volume from its earlier copies.
-	if err := v.files.PutIfAbsent(v.runFile(r.name), nil, 0o664); err != nil {
+	if err := v.files.PutIfAbsent(v.runFile(r.name), nil, 0o660); err != nil {
 		return err
 	}
 	r.setMark(v, 0)

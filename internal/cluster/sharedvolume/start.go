@@ -198,7 +198,7 @@ func makeDirs(volumes []Volume, id assignment.IncarnationID) error {
 }
 
 func createFence(home Volume, id assignment.IncarnationID) error {
-	return home.files.PutIfAbsent(filepath.Join(home.dir(id), FenceName), fenceBlock(id, fenceLive), 0o664)
+	return home.files.PutIfAbsent(filepath.Join(home.dir(id), FenceName), fenceBlock(id, fenceLive), 0o660)
 }
 
 // readCache returns the files of the resource cache of the node's predecessor, or else of the newest
@@ -259,7 +259,7 @@ func lockNode(home Volume, node int32) (*nodeLock, error) {
 	if !home.Local {
 		return nil, nil
 	}
-	file, err := os.OpenFile(home.join(clusterName, nodeLocksName), os.O_RDWR|os.O_CREATE, 0o664)
+	file, err := os.OpenFile(home.join(clusterName, nodeLocksName), os.O_RDWR|os.O_CREATE, 0o660)
 	if err != nil {
 		return nil, err
 	}

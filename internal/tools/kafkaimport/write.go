@@ -46,7 +46,7 @@ func (p *plan) add(object meta.Object, kafkaName, details string) error {
 		sum := sha256.Sum256([]byte(name))
 		name = fmt.Sprintf("%s-%x", name[:180], sum[:8])
 	}
-	mode := fs.FileMode(0o644)
+	mode := fs.FileMode(0o640)
 	if kind == meta.KindUser {
 		mode = 0o600
 	}
@@ -72,10 +72,10 @@ func (p *plan) stage() error {
 		}
 	}
 	staging := filepath.Join(p.node.home.path, stagingName)
-	if err := os.Mkdir(staging, 0o755); err != nil {
+	if err := os.Mkdir(staging, 0o750); err != nil {
 		return err
 	}
-	for _, m := range append(p.files, manifest{name: markerName, mode: 0o644}) {
+	for _, m := range append(p.files, manifest{name: markerName, mode: 0o640}) {
 		file, err := os.OpenFile(filepath.Join(staging, m.name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, m.mode)
 		if err != nil {
 			return err
