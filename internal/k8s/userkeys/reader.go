@@ -195,9 +195,9 @@ func (r *Reader) save(failedBefore bool) (failed bool) {
 }
 
 // writePrivateFile replaces a file atomically and durably. vfs.WriteFileAtomic would make it
-// readable for everyone.
+// readable for the group.
 func writePrivateFile(path string, content []byte) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
