@@ -32,8 +32,11 @@ import (
 // same: timeout and make pass one on that the process group has had already.
 const signalEcho = 100 * time.Millisecond
 
-const brokerExamples = `  # Listen on :9092 and store data in ./kaas-data
+const brokerExamples = `  # Listen on localhost:9092 and store data in ./kaas-data
   kaas broker
+
+  # Serve the whole network, without a login
+  kaas broker --override listeners=PLAINTEXT://:9092
 
   # Use a Kafka configuration file; keys that do not apply are listed in one log line
   kaas broker server.properties
@@ -42,7 +45,7 @@ const brokerExamples = `  # Listen on :9092 and store data in ./kaas-data
   kaas broker --override log.dirs=/var/lib/kaas --override num.partitions=3
 
   # Use the environment variables of the Apache, Confluent, Bitnami and wurstmeister images
-  KAFKA_LISTENERS=PLAINTEXT://:19092 KAFKA_LOG_DIRS=./data KAFKA_CREATE_TOPICS=orders:3:1 kaas broker
+  KAFKA_LISTENERS=PLAINTEXT://localhost:19092 KAFKA_LOG_DIRS=./data KAFKA_CREATE_TOPICS=orders:3:1 kaas broker
 
   # Take topics and users from custom resources; kaas operator must run too
   kaas broker --kubeconfig ~/.kube/config --namespace kafka
@@ -63,7 +66,9 @@ func brokerCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "broker [server.properties]",
 		Short: "Run a broker",
-		Long: `Run a broker. Without a file it listens on :9092 and keeps its data in ./kaas-data.
+		Long: `Run a broker. Without a file it listens on localhost:9092 and keeps its data in
+./kaas-data. Other machines can connect only if listeners or advertised.listeners is
+set, or if it runs in the kaas image or in a pod.
 
 Configuration keys and units are Apache Kafka's, and so are most defaults. The main
 exception is flush.messages=1: kaas syncs records to disk before it answers acks=all.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/loopback"
 	"kaas/internal/base/schematopic"
 	"kaas/internal/registry/rest"
 	"kaas/internal/registry/service"
@@ -133,19 +134,21 @@ func (s *Server) listenForSchemas(context.Context) error {
 		s.onStop("the TLS files of the schema registry", watchTLS(sockets.certificates))
 	}
 	for _, address := range addresses {
-		listener, err := net.Listen("tcp", address.hostPort())
+		listeners, err := loopback.ListenTCP(address.hostPort())
 		if err != nil {
 			return fmt.Errorf("the schema registry cannot listen on %s: %w; free the address, or set another in %s",
 				address, err, schemaListenersKey)
 		}
-		s.onStop("a socket of the schema registry", func(context.Context) error {
-			_ = listener.Close() // the HTTP server has closed it, unless the start has failed
-			return nil
-		})
-		if address.secure {
-			sockets.listeners = append(sockets.listeners, tls.NewListener(listener, sockets.certificates.Config()))
-		} else {
-			sockets.listeners = append(sockets.listeners, listener)
+		for _, listener := range listeners {
+			s.onStop("a socket of the schema registry", func(context.Context) error {
+				_ = listener.Close() // the HTTP server has closed it, unless the start has failed
+				return nil
+			})
+			if address.secure {
+				sockets.listeners = append(sockets.listeners, tls.NewListener(listener, sockets.certificates.Config()))
+			} else {
+				sockets.listeners = append(sockets.listeners, listener)
+			}
 		}
 	}
 	s.schemaSockets.Store(sockets)

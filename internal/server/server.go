@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync/atomic"
@@ -250,6 +251,10 @@ func (s *Server) LogReady(started time.Time) {
 	}
 	if s.servesSchemas() {
 		attributes = append(attributes, slog.Any("schemaRegistry", schematopic.Listeners(s.config)))
+	}
+	if s.config.LoopbackByDefault {
+		s.logger.Info(fmt.Sprintf("only clients on this machine can connect; to serve the network, "+
+			"set up logins (docs/security.md) or set listeners=PLAINTEXT://:%d", s.Addr(s.config.Listeners[0].Name).(*net.TCPAddr).Port))
 	}
 	s.logger.Info("ready", attributes...)
 }

@@ -16,6 +16,8 @@ type Broker struct {
 	Dev bool
 	// Ephemeral is set by LoadEphemeral (--ephemeral): nothing is synced, and LogDirs are temporary.
 	Ephemeral bool
+	// LoopbackByDefault says that the listener is on localhost because no setting names an address.
+	LoopbackByDefault bool
 
 	image imageState
 

@@ -179,7 +179,7 @@ func TestNothingSet(t *testing.T) {
 	if err != nil || len(warnings) != 0 {
 		t.Fatal(err, warnings)
 	}
-	if want := []Listener{{Name: "PLAINTEXT", Protocol: "PLAINTEXT", Port: 9092}}; !reflect.DeepEqual(b.Listeners, want) {
+	if want := []Listener{{Name: "PLAINTEXT", Protocol: "PLAINTEXT", Host: "localhost", Port: 9092}}; !reflect.DeepEqual(b.Listeners, want) {
 		t.Errorf("listeners %+v", b.Listeners)
 	}
 	if !reflect.DeepEqual(b.LogDirs, []string{"./kaas-data"}) || b.HTTPAddress != "127.0.0.1:8080" || b.NodeID != 1 || !b.AutoCreateTopicsEnable {

@@ -35,7 +35,7 @@ func TestListenersAsPeopleSetThem(t *testing.T) {
 		{"both prefixes", "", "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1 KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://b:2", "PLAINTEXT/PLAINTEXT :9092>a:1"},
 		{"wurstmeister", "", "KAFKA_ADVERTISED_HOST_NAME=192.168.99.100 KAFKA_BROKER_ID=-1", "PLAINTEXT/PLAINTEXT :9092>192.168.99.100:9092"},
 		{"wurstmeister with ports", "", "KAFKA_PORT=9094 KAFKA_ADVERTISED_HOST_NAME=kafka KAFKA_ADVERTISED_PORT=32000", "PLAINTEXT/PLAINTEXT :9094>kafka:32000"},
-		{"Kubernetes Services", "", "KAFKA_PORT=tcp://10.0.0.1:9094 KAFKA_ACL_UI_SERVICE_HOST=10.0.0.2 KAFKA_RETENTION_JOB_PORT=tcp://10.0.0.3:80", "PLAINTEXT/PLAINTEXT :9092>:0"},
+		{"Kubernetes Services", "", "KUBERNETES_SERVICE_HOST=10.0.0.4 KAFKA_PORT=tcp://10.0.0.1:9094 KAFKA_ACL_UI_SERVICE_HOST=10.0.0.2 KAFKA_RETENTION_JOB_PORT=tcp://10.0.0.3:80", "PLAINTEXT/PLAINTEXT :9092>:0"},
 		{"a file behind a proxy", "advertised.listeners=PLAINTEXT://proxy:443", "", "PLAINTEXT/PLAINTEXT :9092>proxy:443"},
 		{"a file with another name", "advertised.listeners=SASL_PLAINTEXT://a:9093", "", "SASL_PLAINTEXT/SASL_PLAINTEXT :9093>a:9093"},
 		{"an empty advertised host", "listeners=PLAINTEXT://:9092\nadvertised.listeners=PLAINTEXT://:19092", "", "PLAINTEXT/PLAINTEXT :9092>:19092"},

@@ -31,6 +31,8 @@ type input struct {
 	// warnings are those that come up while keys are derived.
 	warnings []Warning
 	dirs     imageDirs
+	// onlyLoopback becomes Broker.LoopbackByDefault.
+	onlyLoopback bool
 }
 
 func newInput(env []string) *input {

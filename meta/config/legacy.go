@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"kaas/internal/base/container"
 )
 
 const (
@@ -75,7 +77,7 @@ func (in *input) deriveKeys() error {
 }
 
 // deriveListeners sets listeners, if it is not set, from advertised.listeners or from host.name
-// and port.
+// and port. The host is loopback, unless something says that clients come from elsewhere.
 func (in *input) deriveListeners() error {
 	if in.has(listenersKey) {
 		return nil
@@ -85,6 +87,9 @@ func (in *input) deriveListeners() error {
 		return err
 	}
 	host := strings.Trim(in.values["host.name"], "[]")
+	if in.onlyLoopback = !in.expectsRemoteClients(); in.onlyLoopback {
+		host = "localhost"
+	}
 	// Kafka itself, and Bitnami's image, keep the default listener behind an advertised one of its
 	// name, whose port is then that of a proxy or a port mapping. The images of Confluent and
 	// Apache listen on the advertised port.
@@ -99,8 +104,20 @@ func (in *input) deriveListeners() error {
 		in.derive(listenersKey, strings.Join(listeners, ","), advertisedKey, "host.name")
 	case in.has("host.name") || in.has("port"):
 		in.derive(listenersKey, endpoint{defaultListener, host, in.port("port", 9092)}.String(), "host.name", "port")
+	case !in.onlyLoopback:
+		if _, isEmpty := in.values[listenersKey]; !isEmpty { // an empty value is refused later
+			in.set(listenersKey, defaultListener+"://:9092", "the default for clients on other hosts")
+		}
 	}
 	return nil
+}
+
+// expectsRemoteClients says whether a broker without listeners is meant to be reached from outside.
+// In a container, nothing else could reach it. The kubelet sets KUBERNETES_SERVICE_HOST in each pod.
+func (in *input) expectsRemoteClients() bool {
+	_, podVariable := lookup(in.env, "KUBERNETES_SERVICE_HOST", "MY_POD_NAME")
+	addressKeys := []string{advertisedKey, "advertised.host.name", "advertised.port", "host.name"}
+	return podVariable != "" || container.IsImage(in.env) || slices.ContainsFunc(addressKeys, in.has)
 }
 
 // deriveAdvertised sets advertised.listeners, if it is not set, from advertised.host.name and

@@ -82,6 +82,7 @@ func build(in *input) (*Broker, []Warning, error) {
 		return nil, nil, err
 	}
 	b := &Broker{set: make(map[string]string, len(in.values)), dynamic: &dynamicState{}}
+	b.LoopbackByDefault = in.onlyLoopback
 	if err := b.takeKnownKeys(in); err != nil {
 		return nil, nil, err
 	}
