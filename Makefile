@@ -32,7 +32,7 @@ kaas: FORCE
 	$(BUILD) -o kaas ./cmd/kaas
 FORCE:
 
-## Build: a durable broker on :9092 with its data in ./kaas-data
+## Build: a durable broker on localhost:9092 with its data in ./kaas-data
 run: build
 	./kaas broker
 
