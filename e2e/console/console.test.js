@@ -88,7 +88,8 @@ before(async () => {
   browser = await chromium.launch({
     executablePath: process.env.CHROMIUM,
     chromiumSandbox: process.getuid?.() !== 0,
-    args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
+    args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
+      "--host-resolver-rules=MAP rebound 127.0.0.1"],
   });
 });
 
@@ -237,6 +238,18 @@ test("a search shows its progress, stops on request and goes on", async () => {
   assert.deepEqual(await page.locator("summary .line").allTextContents(), ["a new needle", "the needle"]);
 });
 
+// A program may use a name without a dot, so only the browser's own headers give this page away.
+test("a page whose name resolves to the broker gets nothing", async () => {
+  const page = await open(`${origin.replace("127.0.0.1", "rebound")}/healthz`);
+  const statuses = await page.evaluate(async () => {
+    const headers = { "User-Agent": "node", "Accept-Language": "", "Sec-Fetch-Mode": "cors", "X-Forwarded-For": "192.0.2.1" };
+    const ask = async (path) => (await fetch(path, { headers, referrerPolicy: "no-referrer" })).status;
+    return Promise.all(["/healthz", "/metrics", "/console/topics"].map(ask));
+  });
+  assert.deepEqual(statuses, [200, 403, 403]);
+  await page.close();
+});
+
 test("a user produces, resets and restores, and another site cannot", async (t) => {
   const changing = await startBroker("http.console.changes.enable=true", "http.auth.users=ann:secret");
   t.after(changing.stop);
@@ -259,7 +272,7 @@ test("a user produces, resets and restores, and another site cannot", async (t) 
   const foreign = await page.context().newPage();
   await foreign.goto(`http://127.0.0.1:${site.address().port}/`);
   await foreign.getByRole("button").click();
-  await foreign.getByText("changes must come from the console's own pages").waitFor();
+  await foreign.getByText("only its own pages may read or change anything").waitFor();
   assert.equal((await admin.fetchTopicOffsets("orders"))[0].high, "1");
 
   await page.goto(`${changing.origin}/console/group?name=billing`);

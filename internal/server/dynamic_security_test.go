@@ -136,7 +136,7 @@ func TestPasswordsChangeAtRunTimeAndStaySecret(t *testing.T) {
 		t.Error("DescribeConfigs lacks the key")
 	}
 	metrics := httptest.NewRecorder()
-	httpHandler(c.health, c.registry, false).ServeHTTP(metrics, httptest.NewRequest("GET", "/metrics", nil))
+	c.registry.Write(metrics)
 	c.end()
 
 	c = startWithPasswords(t, dir, log)

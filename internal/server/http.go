@@ -66,7 +66,7 @@ func startHTTP(cfg *config.Broker, health *obs.Health, registry *obs.Registry, l
 	}
 	h := &httpServer{addr: listener.Addr(), done: make(chan struct{}), logins: newHTTPLogins(cfg, certificates)}
 	h.connections = newHTTPConnections(logger)
-	handler := h.logins.requireCertificate(h.withConsole(h.logins.requireUser(httpHandler(health, registry, cfg.ProfilingPprofEnable))))
+	handler := h.logins.guard(h.withConsole(httpHandler(health, registry, h.logins)))
 	h.server = newHTTPServer(handler, h.connections, logger)
 	if certificates != nil {
 		listener, h.stopWatching = tls.NewListener(listener, certificates.Config()), watchTLS(certificates)
@@ -91,26 +91,44 @@ func newHTTPServer(handler http.Handler, connections *httpConnections, logger *s
 	}
 }
 
-func httpHandler(health *obs.Health, registry *obs.Registry, withPprof bool) http.Handler {
+// httpHandler serves the paths outside the console. Only the probes are open to everybody.
+func httpHandler(health *obs.Health, registry *obs.Registry, logins *httpLogins) http.Handler {
+	withPprof := logins.config.ProfilingPprofEnable
+	pages := newMetricsPages(registry.Write, usableMemory()/metricsMemoryRatio)
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprintln(w, "ok") // a peer that is gone needs no answer
 	})
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		ready, reasons := health.State()
 		if !ready {
+			if !logins.seesReasons(r) {
+				reasons = "not ready; the reason is for local callers, and for logins with Describe on the cluster"
+			}
 			w.WriteHeader(http.StatusServiceUnavailable)
 			_, _ = fmt.Fprintln(w, reasons)
 			return
 		}
 		_, _ = fmt.Fprintln(w, "ready")
 	})
-	mux.Handle("GET /metrics", newMetricsPages(registry.Write, usableMemory()/metricsMemoryRatio))
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = fmt.Fprint(w, rootPage(withPprof))
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
+		if caller, ok := logins.admit(w, r); ok {
+			pages.serve(w, r, caller.describer())
+		}
+	})
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
+		if _, ok := logins.admit(w, r); ok {
+			_, _ = fmt.Fprint(w, rootPage(withPprof))
+		}
 	})
 	if withPprof {
-		servePprof(mux)
+		profiles := http.NewServeMux()
+		servePprof(profiles)
+		mux.HandleFunc("GET /debug/pprof/", func(w http.ResponseWriter, r *http.Request) {
+			if logins.admitToProfiles(w, r) {
+				profiles.ServeHTTP(w, r)
+			}
+		})
 	}
 	return mux
 }

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"kaas/auth"
@@ -43,11 +42,8 @@ func (s *Server) newKafkaUsers(listener string) *kafkaUsers {
 	}
 }
 
-// check refuses everybody if u is nil.
+// check accepts every KafkaUser's password, also if no listener has a mechanism for it.
 func (u *kafkaUsers) check(ctx context.Context, host, name, password string) error {
-	if u == nil {
-		return errors.New("there are no Kafka users")
-	}
 	var lists []*sasl.PlainUsers
 	for _, mechanisms := range *u.logins.current.Load() {
 		lists = append(lists, mechanisms.PlainUsers)
@@ -122,86 +118,120 @@ func (u *kafkaUsers) reject(host string, cause error) {
 	u.rejections.Warn(u.logger, "authentication failed", "remote", host, "listener", u.listener, "error", cause)
 }
 
-// identify finds out who asks for a path to which ACLs apply. If it returns false, it has answered.
-// needsPassword also turns away those who would get in without one.
-func (l *httpLogins) identify(w http.ResponseWriter, r *http.Request, needsPassword bool) (caller console.Caller, ok bool) {
-	caller = console.Caller{Principal: codec.AnonymousPrincipal, SeesAll: true}
-	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero value is not local and matches no ACL's host
-	caller.Host = remote.Addr().Unmap().String()
-	if !l.config.EnforcesACLs() { // the name is only for the audit log and quotas
-		if name, _, _ := r.BasicAuth(); len(l.users) > 0 {
-			caller.Principal, caller.LoggedIn = auth.UserPrefix+name, true
-		} else if caller.LoggedIn = l.needsCertificate; caller.LoggedIn {
-			if name, err := l.certificates.Principal(r.TLS); err == nil {
-				caller.Principal = auth.UserPrefix + name
-			}
-		}
-		return caller, l.admitUser(w, r)
-	}
-	caller.SeesAll = l.config.HTTPConsoleTrustLoopback && isLocal(remote.Addr().Unmap(), r)
-	kafka := l.kafka.Load()
-	if name, password, given := r.BasicAuth(); given {
-		var err error
-		isHTTPUser := l.users.admit(r)
-		if !isHTTPUser {
-			err = kafka.check(r.Context(), caller.Host, name, password)
-		}
-		switch {
-		case err == nil:
-			return console.Caller{Principal: auth.UserPrefix + name, Host: caller.Host, LoggedIn: true, SeesAll: caller.SeesAll && isHTTPUser}, true
-		case errors.Is(err, sasl.ErrBusy):
-			w.Header().Set("Retry-After", "1")
-			http.Error(w, err.Error()+"; try again", http.StatusServiceUnavailable)
-			return caller, false
-		}
-		needsPassword = needsPassword || !caller.SeesAll
-	}
-	if needsPassword || len(l.users) > 0 || !caller.SeesAll && !l.needsCertificate {
-		askForPassword(w, "this path needs the name and password of a Kafka user, or of one from http.auth.users")
-		return caller, false
-	}
-	if l.needsCertificate {
-		name, err := l.certificates.Principal(r.TLS)
-		if err != nil {
-			kafka.reject(caller.Host, err)
-			http.Error(w, "the client certificate has no principal; the broker's log has the cause", http.StatusForbidden)
-			return caller, false
-		}
-		caller.Principal, caller.LoggedIn = auth.UserPrefix+name, true
-	}
-	return caller, true
+// httpCaller is who asks for a path of http.address.
+type httpCaller struct {
+	console.Caller
+	// byPassword says that a password was checked, and isHTTPUser that it is from http.auth.users.
+	byPassword, isHTTPUser bool
+	// authorizer is nil if ACLs give the caller nothing: it could not use any listener as
+	// User:ANONYMOUS, or the ACLs are not loaded.
+	authorizer auth.Authorizer
 }
 
-// proxyHeaders are the lower-case beginnings of the headers that proxies and sidecars add.
-var proxyHeaders = []string{"forwarded", "x-forwarded-", "x-real-ip", "via", "x-envoy-", "l5d-"}
+func (c httpCaller) may(op auth.Operation, resource auth.ResourceType, name string) bool {
+	return c.SeesAll || c.authorizer != nil && c.authorizer.Authorize(c.Principal, c.Host, op, resource, name)
+}
 
-// isLocal reports whether a request comes from this host, or through kubectl port-forward. Other
+// describer returns nil for a caller that sees everything.
+func (c httpCaller) describer() describer {
+	if c.SeesAll {
+		return nil
+	}
+	return func(resource auth.ResourceType, name string) bool {
+		return c.may(auth.OperationDescribe, resource, name)
+	}
+}
+
+var (
+	errNeedsLogin    = errors.New("this path needs the name and password of a Kafka user, or of one from http.auth.users")
+	errNeedsHTTPUser = errors.New("this path needs a name and password from http.auth.users")
+	errNoPrincipal   = errors.New("the client certificate has no principal; the broker's log has the cause")
+)
+
+// identify finds out who makes a request. It fails for a wrong login, and for a missing one if
+// http.auth.users is set. Each path decides what other callers without a login get.
+func (l *httpLogins) identify(r *http.Request) (httpCaller, error) {
+	local := l.isTrusted(r)
+	acls, kafka := l.config.EnforcesACLs(), l.kafka.Load()
+	anonymous := l.admitsAnonymous(r, local)
+
+	c := httpCaller{}
+	c.Principal, c.Host = codec.AnonymousPrincipal, remoteAddress(r).String()
+	if name, password, given := r.BasicAuth(); given {
+		c.isHTTPUser = l.users.admit(r)
+		c.byPassword = c.isHTTPUser
+		// A password that nothing needs, or that cannot be checked yet, is ignored. So one scrape
+		// configuration fits the operator and a broker that is starting.
+		needed := acls || !anonymous && len(l.users) == 0 && !l.needsCertificate
+		if !c.isHTTPUser && needed && kafka != nil {
+			err := kafka.check(r.Context(), c.Host, name, password)
+			if errors.Is(err, sasl.ErrBusy) {
+				return c, err
+			}
+			if err != nil && !local {
+				return c, errNeedsLogin
+			}
+			c.byPassword = err == nil
+		}
+		if c.byPassword {
+			c.Principal = auth.UserPrefix + name
+		}
+	}
+	switch {
+	case c.byPassword:
+	case len(l.users) > 0 && acls:
+		return c, errNeedsLogin
+	case len(l.users) > 0:
+		return c, errNeedsHTTPUser
+	case l.needsCertificate:
+		name, err := l.certificates.Principal(r.TLS)
+		if err == nil {
+			c.Principal = auth.UserPrefix + name
+		} else if acls { // otherwise the name is only for the audit log and quotas
+			kafka.reject(c.Host, err)
+			return c, errNoPrincipal
+		}
+	}
+
+	c.LoggedIn = c.byPassword || l.needsCertificate
+	isClient := c.LoggedIn || anonymous
+	if acls {
+		c.SeesAll = local && (c.isHTTPUser || !c.byPassword)
+	} else {
+		c.SeesAll, c.OnlyDescribes = isClient || local, !isClient
+	}
+	if isClient && kafka != nil {
+		c.authorizer = kafka.authorizer
+	}
+	return c, nil
+}
+
+// isTrusted reports whether a request comes from this host, or through kubectl port-forward. Other
 // loopback addresses do not count, because Istio's sidecar forwards from 127.0.0.6. A foreign host
 // name means a proxy or DNS rebinding.
-func isLocal(remote netip.Addr, r *http.Request) bool {
-	if remote != netip.AddrFrom4([4]byte{127, 0, 0, 1}) && remote != netip.IPv6Loopback() {
+func (l *httpLogins) isTrusted(r *http.Request) bool {
+	from := remoteAddress(r)
+	if from != netip.AddrFrom4([4]byte{127, 0, 0, 1}) && from != netip.IPv6Loopback() {
 		return false
 	}
-	for name := range r.Header {
-		if slices.ContainsFunc(proxyHeaders, func(prefix string) bool { return strings.HasPrefix(strings.ToLower(name), prefix) }) {
-			return false
-		}
-	}
-	host := console.HostName(r)
-	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
+	host := hostName(r.Host)
+	return l.config.HTTPConsoleTrustLoopback && !isProxied(r) && (host == "localhost" || net.ParseIP(host).IsLoopback())
 }
 
-// admitToCommandLine guards the one profiling path that shows configuration.
-func (l *httpLogins) admitToCommandLine(w http.ResponseWriter, r *http.Request) bool {
-	caller, ok := l.identify(w, r, false)
-	if !ok || caller.SeesAll {
-		return ok
+// admitsAnonymous says whether the caller could use a listener without a login. One on loopback is
+// for local callers only, and one on a single address for those who have come to that address.
+func (l *httpLogins) admitsAnonymous(r *http.Request, local bool) bool {
+	protected := l.config.EnforcesACLs()
+	for i, listener := range l.listeners {
+		address := l.listenerAddresses[i]
+		switch {
+		case requiresLogin(l.config, listener):
+			protected = true
+		case local, address.IsUnspecified():
+			return true
+		case address.IsValid() && !address.IsLoopback() && address == localAddress(r):
+			return true
+		}
 	}
-	if kafka := l.kafka.Load(); kafka != nil &&
-		(kafka.authorizer.Authorize(caller.Principal, caller.Host, auth.OperationDescribeConfigs, auth.ResourceCluster, auth.ClusterName) ||
-			auth.Denied(kafka.authorizer, "Profiling", caller.Principal, caller.Host, auth.OperationDescribeConfigs, auth.ResourceCluster, auth.ClusterName)) {
-		return true
-	}
-	http.Error(w, "this path needs DescribeConfigs on the cluster", http.StatusForbidden)
-	return false
+	return !protected // a broker without logins and ACLs is open wherever http.address is
 }

@@ -1,9 +1,11 @@
 package server
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -27,6 +29,8 @@ type visitor struct {
 	*configured
 	remote, login string
 	tls           *tls.ConnectionState
+	// arrivesAt is the broker's address of the connection.
+	arrivesAt string
 }
 
 func (c *configured) visitor(remote, login string) visitor {
@@ -37,6 +41,8 @@ func (v visitor) get(status int, path string, headers ...string) string {
 	v.t.Helper()
 	request, response := httptest.NewRequest(http.MethodGet, "http://localhost:8080"+path, nil), httptest.NewRecorder()
 	request.RemoteAddr, request.TLS = v.remote, v.tls
+	arrival := &net.TCPAddr{IP: net.ParseIP(v.arrivesAt)}
+	request = request.WithContext(context.WithValue(request.Context(), http.LocalAddrContextKey, arrival))
 	for ; len(headers) > 0; headers = headers[2:] {
 		if request.Header.Set(headers[0], headers[1]); headers[0] == "Host" {
 			request.Host = headers[1]
@@ -172,7 +178,8 @@ func TestConsoleShowsWhatTheACLsAllow(t *testing.T) {
 	pageHas(t, ann.get(200, "/console/denials"), "<td>User:ann", "!User:monitor")
 	pageHas(t, olga.get(200, "/console/denials"), "<td>User:ann", "User:monitor")
 	ann.get(403, "/debug/pprof/cmdline")
-	ann.get(401, "/metrics")
+	pageHas(t, ann.get(200, "/metrics"), `topic="orders"`, "!hidden-")
+	c.visitor(otherHost, "").get(401, "/metrics")
 
 	atHerDesk := c.visitor("192.0.2.7:40000", "ann:first")
 	pageHas(t, atHerDesk.get(200, "/console/topic?name=orders"), "retention.ms")

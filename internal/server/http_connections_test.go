@@ -29,7 +29,7 @@ func TestProbesPassLeakedHTTPConnections(t *testing.T) {
 			connections := newHTTPConnections(slog.New(slog.DiscardHandler))
 			connections.limit = limit
 			connections.countIn(share)
-			server := httptest.NewUnstartedServer(httpHandler(&obs.Health{}, obs.NewRegistry(), false))
+			server := httptest.NewUnstartedServer(httpHandler(&obs.Health{}, obs.NewRegistry(), newHTTPLogins(loadConfig(t), nil)))
 			server.Config.ConnState = connections.changed
 			go server.Config.Serve(server.Listener)
 			defer server.Config.Close()

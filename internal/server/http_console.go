@@ -2,10 +2,7 @@ package server
 
 import (
 	"context"
-	"net"
 	"net/http"
-	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -109,7 +106,7 @@ func (s *Server) openRegistry(context.Context) (err error) {
 func (s *Server) startConsole(context.Context) error {
 	o := console.Options{
 		Config: s.config, Version: s.version, Logger: s.logger, Health: s.health, Images: s.images, Store: s.store,
-		Broker: consoleBroker{s.broker}, Resources: s.resources, Hosts: s.consoleHosts(), Volumes: s.volumeLoads,
+		Broker: consoleBroker{s.broker}, Resources: s.resources, Volumes: s.volumeLoads,
 		Shares:     s.memory.Usage,
 		Authorizer: s.console.authorizer, Denials: &s.console.denials, ProduceLatency: &s.console.produceLatency,
 		Admin: s.admin, Audit: s.console.audit.Change, Users: s.users, Registry: s.console.registry, Schemas: s.schemas,
@@ -126,7 +123,7 @@ func (s *Server) startConsole(context.Context) error {
 		s.http.logins.kafka.Store(s.newKafkaUsers(config.HTTPListener))
 	}
 	s.serveConsole(http.StripPrefix("/console", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if caller, ok := s.http.logins.identify(w, r, r.URL.Path == console.LoginPath); ok {
+		if caller, ok := s.http.logins.admitToConsole(w, r); ok {
 			c.Serve(w, r, caller)
 		}
 	})).ServeHTTP)
@@ -136,21 +133,6 @@ func (s *Server) startConsole(context.Context) error {
 		return nil
 	})
 	return nil
-}
-
-// consoleHosts are the names that the operator has given this broker.
-func (s *Server) consoleHosts() []string {
-	hosts := slices.Clone(s.config.HTTPConsoleAllowedHosts)
-	if host, _, err := net.SplitHostPort(s.config.HTTPAddress); err == nil {
-		hosts = append(hosts, host)
-	}
-	if host, err := os.Hostname(); err == nil {
-		hosts = append(hosts, host)
-	}
-	for _, l := range s.config.Listeners {
-		hosts = append(hosts, l.AdvertisedHost)
-	}
-	return hosts
 }
 
 // consoleBroker keeps the console from importing the broker.

@@ -89,7 +89,7 @@ func TestConsolePages(t *testing.T) {
 	for host, status := range map[string]int{"localhost:1": 200, "[::1]:1": 200, "KAAS.example": 200, "other.example": 403, "localhost.other.example:1": 403} {
 		c.page(status, "/console/denials", "Host", host)
 	}
-	c.page(200, "/metrics", "Host", "other.example")
+	c.page(403, "/metrics", "Host", "other.example")
 	c.page(200, "/console/", "Sec-Fetch-Site", "cross-site", "Sec-Fetch-Dest", "document")
 	c.page(403, "/console/", "Sec-Fetch-Site", "cross-site", "Sec-Fetch-Dest", "iframe")
 	c.page(403, "/console/", "Sec-Fetch-Site", "same-site", "Sec-Fetch-Dest", "empty")

@@ -1,11 +1,11 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -39,7 +39,7 @@ type metricsPages struct {
 type metricsPage struct {
 	ready chan struct{}
 	// text is nil if the page was dropped, or if its rendering panicked.
-	text atomic.Pointer[[]byte]
+	text atomic.Pointer[string]
 	// readers is guarded by metricsPages.mu.
 	readers int
 }
@@ -48,23 +48,44 @@ func newMetricsPages(render func(io.Writer), limitBytes int64) *metricsPages {
 	return &metricsPages{render: render, limitBytes: limitBytes, turn: make(chan struct{}, 1)}
 }
 
-func (m *metricsPages) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// serve sends the series whose names the caller may describe. With nil, it sends all.
+func (m *metricsPages) serve(w http.ResponseWriter, r *http.Request, mayDescribe describer) {
 	page := m.join()
 	defer m.leave(page)
 	m.await(r.Context(), page)
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-	chunk := make([]byte, metricsChunkBytes) // a blocked write must not keep the page in memory
-	for sent := 0; ; {
+	chunk := make([]byte, 0, metricsChunkBytes) // a blocked write must not keep the page in memory
+	for done, complete := 0, false; !complete; {
 		text := page.text.Load()
 		if text == nil {
 			panic(http.ErrAbortHandler) // or the reader would take a part for the whole page
 		}
-		n := copy(chunk, (*text)[sent:])
-		if _, err := w.Write(chunk[:n]); err != nil || n < len(chunk) {
+		var taken int
+		chunk, taken = nextChunk(chunk[:0], (*text)[done:], mayDescribe)
+		done += taken
+		complete = done == len(*text)
+		if _, err := w.Write(chunk); err != nil {
 			return // a peer that is gone needs no metrics
 		}
-		sent += n
 	}
+}
+
+// nextChunk fills an empty chunk from the start of text, and returns how much of text it has used.
+func nextChunk(chunk []byte, text string, mayDescribe describer) (_ []byte, taken int) {
+	if mayDescribe == nil {
+		taken = min(len(text), metricsChunkBytes)
+		return append(chunk, text[:taken]...), taken
+	}
+	for line := range strings.Lines(text) {
+		if len(chunk) > 0 && len(chunk)+len(line) > metricsChunkBytes {
+			break
+		}
+		if mayDescribe.seesLine(line) {
+			chunk = append(chunk, line...)
+		}
+		taken += len(line)
+	}
+	return chunk, taken
 }
 
 func (m *metricsPages) join() *metricsPage {
@@ -101,9 +122,9 @@ func (m *metricsPages) await(ctx context.Context, page *metricsPage) {
 	defer func() { <-m.turn }()
 	if m.begin(page) {
 		defer close(page.ready)
-		var text bytes.Buffer
+		var text strings.Builder
 		m.render(&text)
-		m.hold(page, text.Bytes())
+		m.hold(page, text.String())
 	}
 }
 
@@ -118,7 +139,7 @@ func (m *metricsPages) begin(page *metricsPage) bool {
 	return true
 }
 
-func (m *metricsPages) hold(page *metricsPage, text []byte) {
+func (m *metricsPages) hold(page *metricsPage, text string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	page.text.Store(&text)

@@ -28,7 +28,7 @@ func startSlowScrape(ctx context.Context, pages *metricsPages) slowScrape {
 	s := slowScrape{httptest.NewRecorder(), make(chan struct{}), make(chan any, 1)}
 	go func() {
 		defer func() { s.ended <- recover() }()
-		pages.ServeHTTP(s, httptest.NewRequestWithContext(ctx, http.MethodGet, "/metrics", nil))
+		pages.serve(s, httptest.NewRequestWithContext(ctx, http.MethodGet, "/metrics", nil), nil)
 	}()
 	synctest.Wait()
 	return s

@@ -39,7 +39,9 @@ func TestPprofIsOffUnlessEnabled(t *testing.T) {
 	t.Parallel()
 	for enabled, want := range map[bool]int{false: http.StatusNotFound, true: http.StatusOK} {
 		answer := httptest.NewRecorder()
-		httpHandler(&obs.Health{}, obs.NewRegistry(), enabled).ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/debug/pprof/", nil))
+		cfg := config.DefaultBroker()
+		cfg.ProfilingPprofEnable = enabled
+		httpHandler(&obs.Health{}, obs.NewRegistry(), newHTTPLogins(cfg, nil)).ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/debug/pprof/", nil))
 		if answer.Code != want {
 			t.Errorf("profiling.pprof.enable=%v: %d", enabled, answer.Code)
 		}

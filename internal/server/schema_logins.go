@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -25,6 +24,7 @@ const (
 	schemaAnonymousKey = "schema.registry.anonymous.enable"
 
 	codeUnauthorized = 40101
+	codeForbidden    = 40301
 	codeBusy         = 50301
 )
 
@@ -128,14 +128,18 @@ func checkSchemaAccess(cfg *config.Broker) (exposed []string, err error) {
 type schemaLogins struct {
 	server *Server
 	users  *kafkaUsers
+	hosts  *knownHosts
 	// certificates is nil without https.
 	certificates *tlsconfig.Listener
 }
 
 // identify is rest.Options.Identify.
 func (l *schemaLogins) identify(w http.ResponseWriter, r *http.Request) (service.Caller, bool) {
-	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero value matches no ACL's host
-	caller := service.Caller{Host: remote.Addr().Unmap().String()}
+	caller := service.Caller{Host: remoteAddress(r).String()}
+	if err := checkSite(r); err != nil {
+		rest.WriteError(w, codeForbidden, err.Error())
+		return caller, false
+	}
 	access := l.server.schemaAccess.Load()
 	name, err := l.logIn(r, access, caller.Host)
 	switch {
@@ -151,6 +155,10 @@ func (l *schemaLogins) identify(w http.ResponseWriter, r *http.Request) (service
 		l.challenge(w, access, "The schema registry needs the login of a Kafka user: "+
 			"the password, token or client certificate that the broker's listeners accept.")
 	default:
+		if err := l.hosts.check(r); err != nil {
+			rest.WriteError(w, codeForbidden, err.Error())
+			return caller, false
+		}
 		caller.Principal = codec.AnonymousPrincipal
 		return caller, true
 	}

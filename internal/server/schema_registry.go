@@ -191,7 +191,10 @@ func (s *Server) serveSchemas(context.Context) error {
 	if sockets == nil {
 		return nil
 	}
-	logins := &schemaLogins{server: s, users: s.newKafkaUsers(schemaListenerName), certificates: sockets.certificates}
+	logins := &schemaLogins{
+		server: s, users: s.newKafkaUsers(schemaListenerName), hosts: newKnownHosts(s.config),
+		certificates: sockets.certificates,
+	}
 	handler := rest.New(rest.Options{
 		Service: s.schemas, Logger: s.logger, Identify: logins.identify,
 		ClusterID: s.store.ClusterID(), Version: s.version,

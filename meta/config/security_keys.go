@@ -119,7 +119,7 @@ var securityKeys = []Key{
 	{Name: "http.tls.enable", Type: Boolean, Default: "false", OwnKey: true,
 		Doc: "Whether http.address is served with TLS. It uses the ssl.* keys, which listener.name.http.ssl.* overrides."},
 	{Name: "http.auth.users", Type: Password, Default: "", check: check{httpUsersWellFormed, "name:password, separated by commas"}, OwnKey: true,
-		Doc: "Users of http.address, as name:password separated by commas. If set, everything except /healthz and /readyz requires HTTP basic authentication. With an authorizer, the console also accepts Kafka users."},
+		Doc: "Users of http.address, as name:password separated by commas. If set, everything except /healthz and /readyz requires HTTP basic authentication. With an authorizer, Kafka users are accepted too, and ACLs apply to both."},
 	{Name: "http.console.enable", Type: Boolean, Default: "true", OwnKey: true,
 		Doc: "Whether http.address serves the web console at /console/."},
 	{Name: "http.console.messages.enable", Type: Boolean, Default: "false", OwnKey: true,
@@ -127,9 +127,9 @@ var securityKeys = []Key{
 	{Name: "http.console.changes.enable", Type: Boolean, Default: "false", OwnKey: true,
 		Doc: "Whether a user who has logged in to the console can produce a message, reset a group's offsets and restore a topic from the trash, as far as the ACLs allow."},
 	{Name: "http.console.trust.loopback", Type: Boolean, Default: "true", OwnKey: true,
-		Doc: "Whether a broker with an authorizer shows the whole console to callers on its own host, as through kubectl port-forward. Set it to false if a proxy on that host forwards other callers."},
+		Doc: "Whether a broker with logins or an authorizer shows the whole console, all metrics and its profiles to callers on its own host, as through kubectl port-forward. Set it to false if a proxy on that host forwards other callers."},
 	{Name: "http.console.allowed.hosts", Type: List, Default: "", OwnKey: true,
-		Doc: "Host names, without a port, by which a console without a login may be opened. IP addresses, localhost, the machine's name and the advertised hosts are always allowed. With an authorizer, every name except localhost needs a login."},
+		Doc: "Host names, without a port, by which a browser without a login may use http.address and the schema registry. IP addresses, localhost, the machine's name and the hosts in the configuration are always allowed."},
 }
 
 func httpUsersWellFormed(parsed any) bool {

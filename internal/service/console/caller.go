@@ -17,6 +17,8 @@ type Caller struct {
 	LoggedIn bool
 	// SeesAll says that ACLs apply only to messages and changes.
 	SeesAll bool
+	// OnlyDescribes denies messages and changes to a local caller that no listener would admit.
+	OnlyDescribes bool
 }
 
 // viewer is a caller with the authorizer that decides for it.
@@ -27,7 +29,7 @@ type viewer struct {
 
 func (v viewer) may(op auth.Operation, resource auth.ResourceType, name string) bool {
 	describes := op == auth.OperationDescribe || op == auth.OperationDescribeConfigs
-	return v.SeesAll && describes || v.authorizer.Authorize(v.Principal, v.Host, op, resource, name)
+	return v.SeesAll && describes || !v.OnlyDescribes && v.authorizer.Authorize(v.Principal, v.Host, op, resource, name)
 }
 
 func (v viewer) seesTopic(name string) bool {

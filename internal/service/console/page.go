@@ -59,7 +59,8 @@ func (c *Console) newPage(r *http.Request, caller Caller) *page {
 		viewer: viewer{caller, c.Authorizer}, status: http.StatusOK, Query: r.URL.Query(),
 		Footer: fmt.Sprintf("kaas %s · cluster %s · served by broker %d", c.Version, c.Store.ClusterID(), c.Config.NodeID),
 	}
-	p.OffersLogin, p.offersChanges = c.Config.EnforcesACLs() && !caller.LoggedIn, c.Config.HTTPConsoleChangesEnable
+	p.OffersLogin = c.Config.EnforcesACLs() && !caller.LoggedIn || caller.OnlyDescribes
+	p.offersChanges = c.Config.HTTPConsoleChangesEnable
 	p.mirrors, p.hasSchemas = c.mirrors(p.viewer), c.Schemas != nil
 	if caller.LoggedIn {
 		p.User = caller.Principal
