@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -20,7 +21,9 @@ import (
 const (
 	// httpConnectionBytes covers a connection's goroutines, buffers, TLS state and header.
 	httpConnectionBytes = 64 << 10
-	httpSendBufferBytes = 64 << 10
+	// httpSocketBufferBytes is for each direction. The kernel would let the buffers of a slow reader,
+	// or of an upload that waits for memory, grow to megabytes.
+	httpSocketBufferBytes = 64 << 10
 	// At the limit, a connection may be replaced when it has been in its state for so long.
 	httpNewGrace    = 500 * time.Millisecond
 	httpActiveGrace = time.Second
@@ -115,8 +118,9 @@ func (h *httpConnections) admit(conn net.Conn) bool {
 	}
 	c := &httpConnection{socket: plain.(*net.TCPConn), since: time.Now()}
 	c.queued, _ = c.inspect()
-	if err := c.socket.SetWriteBuffer(httpSendBufferBytes); err != nil {
-		h.logger.Debug("size the send buffer of an HTTP connection", slog.Any("error", err))
+	err := errors.Join(c.socket.SetWriteBuffer(httpSocketBufferBytes), c.socket.SetReadBuffer(httpSocketBufferBytes))
+	if err != nil {
+		h.logger.Debug("size the buffers of an HTTP connection", slog.Any("error", err))
 	}
 	h.open[conn] = c
 	h.share.Take(httpConnectionBytes)
