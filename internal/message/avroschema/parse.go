@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +26,13 @@ func (p *Parser) Parse(text string) (*Type, error) { return p.parse(text, false)
 
 // ParseStrict also refuses what Java's parser refuses, such as an invalid name or default.
 func (p *Parser) ParseStrict(text string) (*Type, error) { return p.parse(text, true) }
+
+// Clone returns a parser that goes on from the texts so far, and shares their types.
+func (p *Parser) Clone() *Parser {
+	clone := *p
+	clone.defined = maps.Clone(p.defined)
+	return &clone
+}
 
 // Names returns the set of names that the texts so far define.
 func (p *Parser) Names() map[Name]bool {

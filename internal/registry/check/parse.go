@@ -45,6 +45,27 @@ func Parse(t format.Type, in format.Input) (format.Schema, error) {
 	return schema, nil
 }
 
+// ParseImports returns a value for Input.Imports. It returns nil if the format cannot share these
+// references, or if they have a fault, which Parse then reports.
+func ParseImports(t format.Type, references []format.Reference) (imports format.Imports) {
+	// The library for JSON Schema compiles a reference only as a part of one schema.
+	parse := map[format.Type]func([]format.Reference) (format.Imports, error){
+		format.Avro: avro.ParseImports, format.Protobuf: protobuf.ParseImports,
+	}[t]
+	references, err := cleanedReferences(references)
+	if err != nil || parse == nil {
+		return nil
+	}
+	err = contain.Request.Run(nil, func() (err error) {
+		imports, err = parse(references)
+		return err
+	}, "format", t)
+	if err != nil {
+		return nil
+	}
+	return imports
+}
+
 // withTypeAdvice is for a Protobuf schema whose type was left out.
 func withTypeAdvice(err error, t format.Type, text string) error {
 	if cmp.Or(t, format.Avro) == format.Avro && !strings.ContainsAny(strings.TrimSpace(text)[:1], `{["`) {
@@ -73,13 +94,18 @@ func cleaned(in format.Input) (_ format.Input, err error) {
 	if in.Text, err = cleanedText(in.Text); err != nil {
 		return in, fmt.Errorf("the schema %w", err)
 	}
-	in.References = slices.Clone(in.References)
-	for i, reference := range in.References {
-		if in.References[i].Text, err = cleanedText(reference.Text); err != nil {
-			return in, fmt.Errorf("the reference %.200q %w", reference.Name, err)
+	in.References, err = cleanedReferences(in.References)
+	return in, err
+}
+
+func cleanedReferences(references []format.Reference) (_ []format.Reference, err error) {
+	references = slices.Clone(references)
+	for i, reference := range references {
+		if references[i].Text, err = cleanedText(reference.Text); err != nil {
+			return nil, fmt.Errorf("the reference %.200q %w", reference.Name, err)
 		}
 	}
-	return in, nil
+	return references, nil
 }
 
 func cleanedText(text string) (string, error) {

@@ -34,6 +34,16 @@ type Input struct {
 	// New asks for valid names and defaults. A stored schema may come from a less strict registry,
 	// and must stay readable.
 	New bool
+	// Imports is nil, or what the format has made of the same References. It changes no result.
+	Imports Imports
+}
+
+// Imports are parsed references, which many schemas can share. They are immutable.
+type Imports interface {
+	// Bytes estimates the heap that they keep. Schema.Bytes leaves it out.
+	Bytes() int64
+	// AreRetained reports whether a schema that was parsed with them keeps them in memory.
+	AreRetained() bool
 }
 
 // Schema is a parsed schema. It is immutable, and safe for concurrent use.
@@ -45,7 +55,7 @@ type Schema interface {
 	// Identity is the content that an id stands for. Parsing Text gives the same identity.
 	Identity() string
 	// LookupKey is equal for schemas that differ only in what normalization removes, or in what a
-	// client's code generator adds.
+	// client's code generator adds. It may be computed by each call.
 	LookupKey() string
 	// Formatted returns the schema for the parameter "format", or Text for an unknown value.
 	Formatted(name string) (string, error)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"mime"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/transfer"
 	"kaas/internal/registry/format"
 	"kaas/internal/registry/service"
 	"kaas/internal/registry/state"
@@ -108,41 +108,20 @@ func (c *call) checkContentType() error {
 		"\"Content-Type: %s\", and not %.100q.", typeV1, header)
 }
 
-// readBody returns the body once there is memory for it. A client that has not even sent its
-// beginning holds up nobody.
-func (c *call) readBody() ([]byte, error) {
-	tooLarge := failure(state.CodeTooLarge, "The request has more than %d bytes. A schema may have %d.",
-		limits.RegistryRequestBytes, limits.RegistrySchemaBytes)
-	if c.r.ContentLength > limits.RegistryRequestBytes {
-		return nil, tooLarge
+func (c *call) readBody() (body []byte, err error) {
+	body, c.body, err = c.Service.ReadBody(c.w, c.r)
+	switch {
+	case errors.Is(err, transfer.ErrTooLarge):
+		return nil, failure(state.CodeTooLarge, "The request has more than %d bytes. A schema may have %d.",
+			limits.RegistryRequestBytes, limits.RegistrySchemaBytes)
+	case errors.Is(err, transfer.ErrNoMemory):
+		return nil, failure(state.CodeTimeout, "The schema registry did not finish in time. Try again. Cause: %v.", err)
+	case errors.Is(err, transfer.ErrTooSlow):
+		return nil, failure(http.StatusRequestTimeout, "The request was too slow: %v. Try again.", err)
+	case err != nil:
+		return nil, failure(http.StatusBadRequest, "The body of the request cannot be read: %v.", err)
 	}
-	var body bytes.Buffer
-	size, err := body.ReadFrom(io.LimitReader(c.r.Body, service.SmallRequestBytes+1))
-	if err != nil {
-		return nil, unreadable(err)
-	}
-	if size > service.SmallRequestBytes {
-		if size = c.r.ContentLength; size < 0 {
-			size = limits.RegistryRequestBytes
-		}
-	}
-	if c.release, err = c.Service.AdmitRequest(c.r.Context(), size); err != nil {
-		return nil, err
-	}
-	if size > service.SmallRequestBytes {
-		body.Grow(int(size) - body.Len() + bytes.MinRead)
-		if _, err := body.ReadFrom(io.LimitReader(c.r.Body, size+1-int64(body.Len()))); err != nil {
-			return nil, unreadable(err)
-		}
-	}
-	if body.Len() > limits.RegistryRequestBytes {
-		return nil, tooLarge
-	}
-	return bytes.TrimSpace(bytes.TrimPrefix(body.Bytes(), []byte("\ufeff"))), nil
-}
-
-func unreadable(err error) error {
-	return failure(http.StatusBadRequest, "The body of the request cannot be read: %v.", err)
+	return bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff"))), nil
 }
 
 // decodeBody ignores unknown members.

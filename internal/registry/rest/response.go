@@ -1,15 +1,18 @@
 package rest
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 
+	"kaas/internal/base/transfer"
 	"kaas/internal/registry/service"
 	"kaas/internal/registry/state"
 )
@@ -55,13 +58,39 @@ func write(w http.ResponseWriter, data []byte) bool {
 	return err == nil
 }
 
-// send answers with the concatenation of two parts.
-func (c *call) send(head, tail []byte) error {
-	setHeaders(c.w, responseType(c.r), len(head)+len(tail))
-	if write(c.w, head) && len(tail) > 0 {
-		write(c.w, tail)
+// unknownLength is that of a list.
+const unknownLength = -1
+
+// begin comes before the first write, from which on the client decides how long the request takes.
+// The caller calls end after the last.
+func (c *call) begin(length int) (end func()) {
+	c.body.Release()
+	setHeaders(c.w, responseType(c.r), length)
+	if length != unknownLength && length <= transfer.SmallBytes {
+		return func() {}
 	}
+	return transfer.WatchResponse(c.w, c.r, c.response.IsNeeded)
+}
+
+// send answers with bytes of its own, followed by parts that are counted elsewhere.
+func (c *call) send(own []byte, shared ...[]byte) error {
+	c.sendWithStatus(http.StatusOK, own, shared...)
 	return nil
+}
+
+func (c *call) sendWithStatus(status int, own []byte, shared ...[]byte) {
+	c.response.Count(cap(own))
+	length := len(own)
+	for _, part := range shared {
+		length += len(part)
+	}
+	end := c.begin(length)
+	defer end()
+	c.w.WriteHeader(status)
+	connected := write(c.w, own)
+	for _, part := range shared {
+		connected = connected && write(c.w, part)
+	}
 }
 
 func (c *call) sendJSON(value any) error {
@@ -69,7 +98,7 @@ func (c *call) sendJSON(value any) error {
 	if err != nil {
 		return err
 	}
-	return c.send(data, nil)
+	return c.send(data)
 }
 
 func (c *call) sendNothing() error {
@@ -84,7 +113,8 @@ func sendList[T any](c *call, items iter.Seq[T], encode func([]byte, T) (head, t
 	if err != nil {
 		return err
 	}
-	setHeaders(c.w, responseType(c.r), -1)
+	end := c.begin(unknownLength)
+	defer end()
 	write(c.w, []byte("["))
 	var buffer, tail []byte
 	for item := range items {
@@ -134,19 +164,23 @@ func encodeVersion(buffer []byte, v *state.Version) (head, tail []byte) {
 // each with its comma.
 func (c *call) sendVersion(v *state.Version, members string) error {
 	head, tail := encodeVersion(make([]byte, 0, 80+len(v.Subject)), v)
+	head = append(head, members...)
 	qualify := strings.EqualFold(c.query.Get("referenceFormat"), "qualified")
-	if qualify || c.query.Get("format") != "" {
-		content := v.Schema.Content()
-		if qualify {
-			content.References = qualifiedReferences(v.Schema)
-		}
-		var err error
-		if content.Text, err = c.text(v.Schema); err != nil {
-			return err
-		}
-		tail = state.Fields(v.Schema.GUID, content)
+	if !qualify && c.query.Get("format") == "" {
+		return c.send(head, tail)
 	}
-	return c.send(append(head, members...), tail)
+	s := v.Schema
+	text, err := c.text(s)
+	if err != nil {
+		return err
+	}
+	if !qualify {
+		return c.send(head, s.FieldsBeforeText(), text.JSON, []byte("}"))
+	}
+	fields := state.Fields(s.GUID, state.Content{
+		Type: s.Type, References: qualifiedReferences(s), Metadata: s.Metadata, RuleSet: s.RuleSet,
+	})
+	return c.send(append(head, bytes.TrimSuffix(fields, []byte(`""}`))...), text.JSON, []byte("}"))
 }
 
 func qualifiedReferences(s *state.Schema) []state.Reference {
@@ -157,11 +191,13 @@ func qualifiedReferences(s *state.Schema) []state.Reference {
 	return references
 }
 
-func (c *call) text(schema *state.Schema) (string, error) {
-	if name := c.query.Get("format"); name != "" {
-		return c.Service.Formatted(c.r.Context(), c.caller, schema, name)
+func (c *call) text(schema *state.Schema) (state.Quoted, error) {
+	name := c.query.Get("format")
+	if name == "" {
+		return schema.Quoted(), nil
 	}
-	return schema.Text(), nil
+	c.body.Release()
+	return c.response.Formatted(c.r.Context(), c.caller, schema, name)
 }
 
 // sendText answers with nothing but a schema's text.
@@ -171,7 +207,14 @@ func (c *call) sendText(schema *state.Schema) error {
 		return err
 	}
 	c.w.Header().Set("Content-Security-Policy", "default-src 'none'; sandbox")
-	return c.send([]byte(text), nil)
+	end := c.begin(text.TextBytes)
+	defer end()
+	for piece := range text.Pieces() {
+		if _, err := io.WriteString(c.w, piece); err != nil {
+			break // The client has gone.
+		}
+	}
+	return nil
 }
 
 func failure(code int, format string, arguments ...any) error {
@@ -183,26 +226,26 @@ func (c *call) fail(err error) {
 	if !ok {
 		refusal = &service.Error{Code: http.StatusInternalServerError, Message: err.Error()}
 	}
-	writeError(c.w, responseType(c.r), refusal.Code, refusal.Message)
+	c.sendWithStatus(encodeError(refusal.Code, refusal.Message))
 }
 
 // WriteError sends an error in the API's form. The code begins with the HTTP status.
 func WriteError(w http.ResponseWriter, code int, message string) {
-	writeError(w, typeV1, code, message)
+	status, body := encodeError(code, message)
+	setHeaders(w, typeV1, len(body))
+	w.WriteHeader(status)
+	write(w, body)
 }
 
 // messageBytes is above what the findings of a check take. It cuts off an echo of a huge name.
 const messageBytes = 80 << 10
 
-func writeError(w http.ResponseWriter, mediaType string, code int, message string) {
-	status := code
+func encodeError(code int, message string) (status int, body []byte) {
+	status = code
 	for status > 999 {
 		status /= 10
 	}
-	body := strconv.AppendInt([]byte(`{"error_code":`), int64(code), 10)
+	body = strconv.AppendInt([]byte(`{"error_code":`), int64(code), 10)
 	body = appendString(append(body, `,"message":`...), message[:min(len(message), messageBytes)])
-	body = append(body, '}')
-	setHeaders(w, mediaType, len(body))
-	w.WriteHeader(status)
-	write(w, body)
+	return status, append(body, '}')
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/contain"
+	"kaas/internal/base/transfer"
 	"kaas/internal/registry/service"
 	"kaas/internal/registry/state"
 )
@@ -102,12 +103,13 @@ type call struct {
 	context   string
 	// variables are the segments of the path that stand for a "*".
 	variables [2]string
-	// release gives back the memory of the body.
-	release func()
+	// body is the memory of the request's body, or nil.
+	body     *transfer.Hold
+	response service.Response
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	c := &call{handler: h, w: w, r: r, caller: service.Caller{Trusted: true}}
+	c := &call{handler: h, w: w, r: r, caller: service.Caller{Trusted: true}, response: h.Service.NewResponse()}
 	defer c.finish()
 	// A page of another site must not use a visitor's network or saved password to change schemas.
 	if h.origins.Check(r) != nil {
@@ -130,9 +132,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *call) finish() {
-	if c.release != nil {
-		c.release()
-	}
+	defer c.response.Close()
+	c.body.Release()
 	if cause := recover(); cause != nil {
 		c.fail(contain.Request.Recovered(c.Logger, cause, "method", c.r.Method, "path", c.r.URL.EscapedPath()))
 	}

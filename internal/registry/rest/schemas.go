@@ -100,7 +100,7 @@ func (c *call) listSchemas() (err error) {
 	var aliases map[string][]string
 	ctx, prefix, latestOnly := c.r.Context(), c.subjectPrefix(""), c.flag("latestOnly")
 	if c.flag("aliases") {
-		versions, aliases, err = c.Service.SchemasWithAliases(ctx, c.caller, prefix, c.filter(), latestOnly)
+		versions, aliases, err = c.response.SchemasWithAliases(ctx, c.caller, prefix, c.filter(), latestOnly)
 	} else {
 		versions, err = c.Service.Schemas(ctx, c.caller, prefix, c.filter(), latestOnly)
 	}

@@ -70,7 +70,7 @@ func (c *call) setConfig() error {
 	if err := c.Service.SetConfig(c.r.Context(), c.caller, c.subject(), patch); err != nil {
 		return err
 	}
-	return c.send(echo, nil)
+	return c.send(echo)
 }
 
 func (c *call) deleteConfig() error {

@@ -217,7 +217,9 @@ func TestAFormatDoesNotRevealAHiddenReference(t *testing.T) {
 	referring.Content.References = []state.Reference{{Name: "F", Subject: "secret-value", Version: 1}}
 	registration, err := s.Register(t.Context(), trusted, referring)
 	testutil.Must(t, err)
-	expect(t, state.CodeDenied, code(s.Formatted(t.Context(), with("DESCRIBE:orders"), registration.Schema, "resolved")))
+	response := s.NewResponse()
+	defer response.Close()
+	expect(t, state.CodeDenied, code(response.Formatted(t.Context(), with("DESCRIBE:orders"), registration.Schema, "resolved")))
 }
 
 func TestChangesAreAudited(t *testing.T) {

@@ -48,13 +48,20 @@ type candidate struct {
 	closure []state.Resolved
 
 	// These are set by parseText.
-	parsed format.Schema
-	keys   *state.Keys
+	parsed *entry
 	// notNew says why the schema is acceptable only if it is stored already.
 	notNew error
 }
 
-// newCandidate checks the caller's rights. The caller calls leave.
+// checkRequest comes before a request waits. Decoded, invalid rules take up to 70 times their size.
+func (s *Service) checkRequest(c Caller, op auth.Operation, r Request) error {
+	if err := s.require(c, op, r.Subject); err != nil {
+		return err
+	}
+	return refused(r.Content.RuleSet.Validate())
+}
+
+// newCandidate checks the caller's rights.
 func (w *worker) newCandidate(caller Caller, op auth.Operation, r Request) (*candidate, error) {
 	var err error
 	if r.Subject, err = w.resolve(w.image, caller, op, r.Subject); err != nil {
@@ -66,7 +73,7 @@ func (w *worker) newCandidate(caller Caller, op auth.Operation, r Request) (*can
 	if c.ID != nil && (*c.ID < 0 || *c.ID == 0 && !c.isImport()) {
 		c.ID = nil
 	}
-	return c, refused(c.Content.RuleSet.Validate())
+	return c, nil
 }
 
 func isTrue(setting *bool) bool { return setting != nil && *setting }
@@ -129,26 +136,35 @@ func (c *candidate) parseText(mayBeNew bool) error {
 		return err
 	}
 	strict := mayBeNew && c.ID == nil && (c.config.ValidateNewSchemas == nil || *c.config.ValidateNewSchemas)
-	parsed, err := c.parse(c.Content.Type, c.Content.Text, c.closure, strict)
+	err := c.parseAs(c.Content.Text, strict)
 	if strict && err != nil && !isRetriable(err) && !errors.Is(err, format.ErrTooComplex) &&
 		c.image.Subject(c.Subject).Exists(false) {
 		c.notNew = err
-		parsed, err = c.parse(c.Content.Type, c.Content.Text, c.closure, false)
-	}
-	// An import has records already, and their positions are those of its text.
-	if positioned, ok := parsed.(format.Positioned); ok && !c.isImport() {
-		if text := positioned.AsSenderCounts(c.Sender); text != parsed.Text() {
-			parsed, err = c.parse(c.Content.Type, text, c.closure, false)
-		}
-	}
-	if err == nil && c.Normalize && parsed.Normalized() != parsed.Text() {
-		parsed, err = c.parse(c.Content.Type, parsed.Normalized(), c.closure, false)
+		err = c.parseAs(c.Content.Text, false)
 	}
 	if err != nil {
 		return err
 	}
-	c.Content.Text, c.parsed = parsed.Text(), parsed
-	c.keys, err = c.keysOf(parsed, c.Content.Type, c.Content.References)
+	// An import has records already, and their positions are those of its text.
+	if positioned, ok := c.parsed.Schema.(format.Positioned); ok && !c.isImport() {
+		if text := positioned.AsSenderCounts(c.Sender); text != c.parsed.Text() {
+			err = c.parseAs(text, false)
+		}
+	}
+	if err == nil && c.Normalize && c.parsed.Normalized() != c.parsed.Text() {
+		err = c.parseAs(c.parsed.Normalized(), false)
+	}
+	if err == nil {
+		c.Content.Text = c.parsed.Text()
+	}
+	return err
+}
+
+// parseAs replaces the parsed schema.
+func (c *candidate) parseAs(text string, isNew bool) (err error) {
+	c.drop(c.parsed)
+	c.parsed = nil
+	c.parsed, err = c.parseSent(c.Content.Type, text, c.closure, isNew)
 	return err
 }
 
@@ -173,6 +189,9 @@ func (c *candidate) inheritText() error {
 	if latest == nil || c.isImport() || c.Content.Text != "" ||
 		c.Content.Metadata == nil && c.Content.RuleSet == nil && c.Version == 0 {
 		return refuse(state.CodeInvalidSchema, "Invalid schema: it is empty. The member \"schema\" must have its text.")
+	}
+	if err := c.step(parsingBytes(latest.Schema.Type, int64(latest.Schema.Quoted().TextBytes))); err != nil {
+		return err
 	}
 	stored := latest.Schema.Content()
 	c.Content.Type, c.Content.Text, c.Content.References = stored.Type, stored.Text, stored.References
@@ -216,8 +235,7 @@ func withoutVersionProperty(m *state.Metadata) *state.Metadata {
 }
 
 // contractBytes is the size of all but the text.
-func (c *candidate) contractBytes() (int, error) {
-	content := c.Content
+func contractBytes(content state.Content) (int, error) {
 	content.Text = ""
 	encoded, err := json.Marshal(content)
 	if err != nil {
@@ -252,7 +270,7 @@ func (c *candidate) find(how search) (*state.Version, error) {
 		return (anyNumber || stored == number) &&
 			reflect.DeepEqual(withoutVersionProperty(s.Metadata), metadata) && reflect.DeepEqual(s.RuleSet, rules)
 	}
-	versions, err := c.image.Subject(c.Subject).Search(c.keys.Lookup, c.storedKeys)
+	versions, err := c.image.Subject(c.Subject).Search(c.parsed.keys.Lookup, c.storedKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -294,7 +312,8 @@ func (c *candidate) sameText(s *state.Schema, normalized bool) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return keys.Identity == c.keys.Identity || (normalized || inlined) && keys.Lookup == c.keys.Lookup, nil
+	own := c.parsed.keys
+	return keys.Identity == own.Identity || (normalized || inlined) && keys.Lookup == own.Lookup, nil
 }
 
 // sameReferences ignores their order, and whether a subject repeats the context.

@@ -19,23 +19,34 @@ const AllVersions = 0
 
 // Check judges a schema at its subject's level, against one version, state.Latest or AllVersions.
 // Anything is compatible with a subject that has no versions.
-func (s *Service) Check(ctx context.Context, caller Caller, r Request, against int32) (check.Result, error) {
+func (s *Service) Check(ctx context.Context, caller Caller, r Request, against int32) (result check.Result, err error) {
+	if err := s.checkRequest(caller, auth.OperationDescribe, r); err != nil {
+		return result, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, limits.RegistryRequestTime)
 	defer cancel()
-	image, _, err := s.currentFor(ctx, caller, auth.OperationDescribe, r.Subject)
+	image, err := s.current(ctx)
 	if err != nil {
 		return check.Result{}, err
 	}
-	w := s.newWorker(ctx, image)
-	defer w.leave()
+	w := s.newWorker(ctx)
+	defer w.close()
+	err = w.run(image, func() (err error) {
+		result, err = w.check(caller, r, against)
+		return err
+	})
+	return result, err
+}
+
+func (w *worker) check(caller Caller, r Request, against int32) (check.Result, error) {
 	r.ID, r.Version = nil, 0
 	c, err := w.newCandidate(caller, auth.OperationDescribe, r)
 	if err != nil {
 		return check.Result{}, err
 	}
-	earlier := image.Subject(c.Subject).Backward(false)
+	earlier := w.image.Subject(c.Subject).Backward(false)
 	if against != AllVersions {
-		version, refusal := image.Version(c.Subject, against, false)
+		version, refusal := w.image.Version(c.Subject, against, false)
 		if refusal != nil && against != state.Latest {
 			return check.Result{}, refused(state.NoVersion(c.Subject, against))
 		}
@@ -69,27 +80,41 @@ func (c *candidate) compare(versions iter.Seq[*state.Version]) (check.Result, er
 	}
 	var earlier []check.Earlier
 	var previous *state.Version
+	// The check keeps the first version that it parses, and one other at a time.
+	var first, other *entry
+	parse := func(schema *state.Schema) (format.Schema, error) {
+		c.drop(other)
+		other = nil
+		err := c.step(parsingBytes(c.Content.Type, int64(len(c.Content.Text))+closureBytes(c.closure)))
+		if err == nil {
+			other, err = c.parseStored(schema)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%w; delete that version, or use the level NONE", err)
+		}
+		if first == nil {
+			first, other = other, nil
+			return first.Schema, nil
+		}
+		return other.Schema, nil
+	}
 	for version := range versions {
 		schema := version.Schema
 		if group := c.config.Group; group != "" && schema.Metadata.Property(group) != c.Content.Metadata.Property(group) {
 			continue
 		}
 		previous = cmp.Or(previous, version)
-		parse := func() (format.Schema, error) {
-			parsed, err := c.parseStored(schema)
-			if err != nil {
-				err = fmt.Errorf("%w; delete that version, or use the level NONE", err)
-			}
-			return parsed, err
-		}
-		earlier = append(earlier, check.Earlier{Version: version.Number, Type: schema.Type, Parse: parse})
+		earlier = append(earlier, check.Earlier{
+			Version: version.Number, Type: schema.Type,
+			Parse: func() (format.Schema, error) { return parse(schema) },
+		})
 		if !level.Transitive() {
 			break
 		}
 	}
 	slices.Reverse(earlier)
 	options := format.CheckOptions{Lenient: c.config.Policy == string(check.Lenient)}
-	result, err := check.Compatible(level, options, c.Content.Type, c.parsed, earlier)
+	result, err := check.Compatible(level, options, c.Content.Type, c.parsed.Schema, earlier)
 	if err != nil {
 		return result, invalid(err)
 	}

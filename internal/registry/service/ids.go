@@ -7,7 +7,6 @@ import (
 	"github.com/google/uuid"
 
 	"kaas/auth"
-	"kaas/internal/base/limits"
 	"kaas/internal/registry/state"
 )
 
@@ -163,25 +162,4 @@ func (s *Service) SchemaByGUID(ctx context.Context, c Caller, guid string) (*sta
 		break
 	}
 	return first, nil
-}
-
-// Formatted returns the text of a schema that the caller has read, for the parameter "format". A
-// format can include the text of references, so the caller must be allowed to read those.
-func (s *Service) Formatted(ctx context.Context, c Caller, schema *state.Schema, name string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, limits.RegistryRequestTime)
-	defer cancel()
-	w := s.newWorker(ctx, s.image())
-	defer w.leave()
-	if _, err := w.closureFor(c, schema.Context, schema.References); err != nil {
-		return "", err
-	}
-	parsed, err := w.parseStored(schema)
-	if err != nil {
-		return "", err
-	}
-	text, err := parsed.Formatted(name)
-	if err != nil {
-		return "", invalid(err)
-	}
-	return text, nil
 }

@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"hash/maphash"
 	"time"
 
 	"kaas/internal/base/limits"
@@ -98,45 +97,5 @@ func (s *Service) audit(change Change, err error) {
 		change.Err = err
 		change.Subject = change.Subject[:min(len(change.Subject), limits.RegistrySubjectBytes)]
 		s.options.Audit(change)
-	}
-}
-
-// turns lets this broker's registrations for one subject go one after the other. Each that is
-// committed would make the checks of all the others stale.
-type turns struct {
-	seed  maphash.Seed
-	taken [64]chan struct{}
-}
-
-func newTurns() *turns {
-	t := &turns{seed: maphash.MakeSeed()}
-	for i := range t.taken {
-		t.taken[i] = make(chan struct{}, 1)
-	}
-	return t
-}
-
-func (t *turns) of(subject string) chan struct{} {
-	return t.taken[maphash.String(t.seed, subject)%uint64(len(t.taken))]
-}
-
-// holding runs work while it has a place in a channel. Waiters are served in order.
-func holding(ctx context.Context, places chan struct{}, work func() error) error {
-	if err := enter(ctx, places); err != nil {
-		return err
-	}
-	defer func() { <-places }()
-	return work()
-}
-
-func enter(ctx context.Context, places chan struct{}) error {
-	if err := ctx.Err(); err != nil {
-		return unavailable(err)
-	}
-	select {
-	case places <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return unavailable(ctx.Err())
 	}
 }

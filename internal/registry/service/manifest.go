@@ -107,17 +107,19 @@ func (s *Service) applySettings(ctx context.Context, image *state.Image, caller 
 func (s *Service) rehearse(ctx context.Context, image *state.Image, caller Caller, r Request, patch state.Patch) error {
 	ctx, cancel := context.WithTimeout(ctx, limits.RegistryRequestTime)
 	defer cancel()
-	w := s.newWorker(ctx, image)
-	defer w.leave()
-	c, known, err := w.prepare(caller, r)
-	if err != nil || known != nil {
+	w := s.newWorker(ctx)
+	defer w.close()
+	return w.run(image, func() error {
+		c, known, err := w.prepare(caller, r)
+		if err != nil || known != nil {
+			return err
+		}
+		config, refusal := c.config.Patched(patch)
+		if refusal != nil {
+			return refused(refusal)
+		}
+		c.config = config
+		_, _, err = c.judge(true)
 		return err
-	}
-	config, refusal := c.config.Patched(patch)
-	if refusal != nil {
-		return refused(refusal)
-	}
-	c.config = config
-	_, _, err = c.judge(true)
-	return err
+	})
 }

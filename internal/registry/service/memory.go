@@ -1,23 +1,18 @@
 package service
 
 import (
-	"context"
-	"runtime"
+	"net/http"
 	"sync/atomic"
-
-	"golang.org/x/sync/semaphore"
 
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/sizetext"
+	"kaas/internal/base/transfer"
 	"kaas/internal/registry/format"
 	"kaas/internal/registry/state"
 )
 
 const (
-	// SmallRequestBytes is the size of a body that needs no admission. The limit of connections
-	// bounds those.
-	SmallRequestBytes = 32 << 10
 	// requestCopies is how often a schema is in memory on its way from a body to a record.
 	requestCopies = 6
 	// parserBytes is about the most that the parsers' own limits let one of them keep.
@@ -31,21 +26,28 @@ const (
 type memory struct {
 	share      *budget.Share
 	cacheBytes int64
-	// bodies bounds the bytes of large requests in progress.
-	bodies     *semaphore.Weighted
+	uploads    *transfer.Uploads
+	// changes has the registrations that are larger than their requests, until they are committed.
+	changes *transfer.Pool
+	// responses has what is being sent and is not in the image.
+	responses  *transfer.Pool
 	imageBytes atomic.Int64
+	// removedBytes is the sum of all that the image has shrunk by.
+	removedBytes atomic.Int64
 }
 
 func newMemory(share *budget.Share) *memory {
 	planned := share.PlannedBytes()
-	bodyBytes := min(max(planned/2/requestCopies, limits.RegistryRequestBytes), 8*limits.RegistryRequestBytes)
-	return &memory{share: share, cacheBytes: min(planned/4, 64<<20), bodies: semaphore.NewWeighted(bodyBytes)}
-}
-
-// workers leaves at least half of the processors to the event loops.
-func (m *memory) workers() int {
-	byMemory := m.share.PlannedBytes() / parserBytes
-	return int(max(min(byMemory, int64(runtime.GOMAXPROCS(0)/2), 4), 1))
+	return &memory{
+		share:      share,
+		cacheBytes: min(planned/4, 64<<20),
+		uploads: transfer.NewUploads(share, transfer.UploadLimits{
+			BodyBytes: limits.RegistryRequestBytes, Copies: requestCopies,
+			PoolBytes: planned, Wait: limits.RegistryRequestTime,
+		}),
+		changes:   transfer.NewPool(share, planned/4),
+		responses: transfer.NewPool(share, planned),
+	}
 }
 
 // parsingBytes estimates what a parser keeps for texts of this size.
@@ -80,6 +82,7 @@ func (m *memory) countImage(image *state.Image) {
 		m.share.Take(growth)
 	} else {
 		m.share.Release(-growth)
+		m.removedBytes.Add(-growth)
 	}
 }
 
@@ -94,22 +97,8 @@ func (m *memory) admit(image *state.Image, bytes int64) error {
 		"hold %d. Delete unused subjects permanently, or give the broker more memory.", image.Bytes(), limitBytes)
 }
 
-// AdmitRequest waits until a request body of this size may be in memory, which is at most
-// limits.RegistryRequestBytes. The caller calls release when it has answered.
-func (s *Service) AdmitRequest(ctx context.Context, bodyBytes int64) (release func(), err error) {
-	m := s.memory
-	var weight int64
-	if bodyBytes > SmallRequestBytes {
-		weight = bodyBytes
-		ctx, cancel := context.WithTimeout(ctx, limits.RegistryRequestTime)
-		defer cancel()
-		if err := m.bodies.Acquire(ctx, weight); err != nil {
-			return nil, unavailable(err)
-		}
-	}
-	m.share.TakeWork(requestCopies * bodyBytes)
-	return func() {
-		m.share.ReleaseWork(requestCopies * bodyBytes)
-		m.bodies.Release(weight)
-	}, nil
+// ReadBody is transfer.Uploads.Read in the registry's memory. The caller releases the body's memory
+// before it sends the response.
+func (s *Service) ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, *transfer.Hold, error) {
+	return s.memory.uploads.Read(w, r)
 }

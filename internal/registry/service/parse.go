@@ -1,56 +1,105 @@
 package service
 
 import (
-	"container/list"
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"strings"
-	"sync"
+	"slices"
 
-	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
 	"kaas/internal/registry/check"
 	"kaas/internal/registry/format"
 	"kaas/internal/registry/state"
 )
 
-// worker is one request's permission to parse and compare schemas, which takes CPU time and memory.
-type worker struct {
-	*Service
-	ctx   context.Context
-	image *state.Image
-	// entered is true while the request has a place in Service.workers.
-	entered bool
+// keyOf names a text with its references in the cache.
+func keyOf(text state.Sum, closure []state.Resolved) state.Sum {
+	for _, resolved := range closure {
+		sum := resolved.Version.Schema.Sum()
+		text = sha256.Sum256(slices.Concat(text[:], sum[:], []byte(resolved.Name)))
+	}
+	return text
 }
 
-// newWorker takes no place yet, since many requests need none. The caller calls leave.
-func (s *Service) newWorker(ctx context.Context, image *state.Image) *worker {
-	return &worker{Service: s, ctx: ctx, image: image}
+func closureBytes(closure []state.Resolved) (bytes int64) {
+	for _, resolved := range closure {
+		bytes += int64(resolved.Version.Schema.Quoted().TextBytes)
+	}
+	return bytes
 }
 
-func (w *worker) leave() {
-	if w.entered {
-		<-w.workers
-		w.entered = false
+// use makes an entry the worker's, until it drops it or leaves its lane. It may be nil.
+func (w *worker) use(e *entry) *entry {
+	if e != nil {
+		w.used = append(w.used, e)
+	}
+	return e
+}
+
+// drop does nothing for nil.
+func (w *worker) drop(e *entry) {
+	if at := slices.Index(w.used, e); at >= 0 {
+		w.used = slices.Delete(w.used, at, at+1)
+		w.cache.release(e)
 	}
 }
 
-// step goes to the end of the queue, so that a request with many steps does not hold up the others.
-func (w *worker) step() error {
-	w.leave()
-	err := enter(w.ctx, w.workers)
-	w.entered = err == nil
-	return err
-}
-
-func (w *worker) parse(t format.Type, text string, closure []state.Resolved, isNew bool) (format.Schema, error) {
-	if err := w.step(); err != nil {
+// parseSent takes no place if the cache has the text.
+func (w *worker) parseSent(t format.Type, text string, closure []state.Resolved, isNew bool) (*entry, error) {
+	key := keyOf(sha256.Sum256(fmt.Appendf(nil, "%q %t %s", t, isNew, text)), closure)
+	if e := w.use(w.cache.get(key)); e != nil {
+		return e, nil
+	}
+	if err := w.step(parsingBytes(t, int64(len(text))+closureBytes(closure))); err != nil {
 		return nil, err
 	}
-	in := format.Input{Text: text, New: isNew}
-	bytes := int64(len(strings.TrimPrefix(text, "\ufeff")))
+	return w.parse(&entry{key: key}, t, format.Input{Text: text, New: isNew}, closure)
+}
+
+// parseStored returns with a place that suits the schema.
+func (w *worker) parseStored(s *state.Schema) (*entry, error) {
+	closure, refusal := w.image.Closure(s.Context, s.References)
+	if refusal != nil {
+		return nil, refused(refusal)
+	}
+	if err := w.step(parsingBytes(s.Type, int64(s.Quoted().TextBytes)+closureBytes(closure))); err != nil {
+		return nil, err
+	}
+	key := keyOf(s.Sum(), closure)
+	if e := w.use(w.cache.get(key)); e != nil {
+		return e, nil
+	}
+	return w.parse(&entry{key: key, stored: true}, s.Type, format.Input{Text: s.Text()}, closure)
+}
+
+// parse completes an entry, and adds it to the cache.
+func (w *worker) parse(e *entry, t format.Type, in format.Input, closure []state.Resolved) (_ *entry, err error) {
+	if in.References, err = referenceTexts(t, closure); err != nil {
+		return nil, err
+	}
+	bytes := parsingBytes(t, int64(len(in.Text))+closureBytes(closure))
+	if shared := w.parseImports(t, in.References, closure); shared != nil {
+		defer w.drop(shared)
+		in.Imports = shared.imports
+		if in.Imports.AreRetained() {
+			e.base = shared
+		}
+		bytes = parsingBytes(t, int64(len(in.Text))) + requestCopies*closureBytes(closure)
+	}
+	defer w.cache.reserve(bytes)()
+	if e.Schema, err = check.Parse(t, in); err != nil {
+		return nil, invalid(err)
+	}
+	e.bytes = entryBytes + e.Bytes()
+	e.keys = &state.Keys{
+		Identity: sha256.Sum256([]byte(e.Identity())),
+		Lookup:   sha256.Sum256([]byte(e.LookupKey())),
+	}
+	return w.use(w.cache.put(e)), nil
+}
+
+func referenceTexts(t format.Type, closure []state.Resolved) (references []format.Reference, _ error) {
+	bytes := 0
 	for _, resolved := range closure {
 		schema := resolved.Version.Schema
 		if schema.Type != t {
@@ -62,17 +111,27 @@ func (w *worker) parse(t format.Type, text string, closure []state.Resolved, isN
 			break
 		}
 		reference := format.Reference{Name: resolved.Name, Text: schema.Text()}
-		in.References = append(in.References, reference)
-		bytes += int64(len(reference.Text))
+		references = append(references, reference)
+		bytes += len(reference.Text)
 	}
-	bytes = parsingBytes(t, bytes)
-	w.memory.share.TakeWork(bytes)
-	defer w.memory.share.ReleaseWork(bytes)
-	parsed, err := check.Parse(t, in)
-	if err != nil {
-		return nil, invalid(err)
+	return references, nil
+}
+
+// parseImports returns nil if the schema must parse its references by itself.
+func (w *worker) parseImports(t format.Type, references []format.Reference, closure []state.Resolved) *entry {
+	if len(closure) == 0 || closureBytes(closure) > limits.RegistrySchemaBytes {
+		return nil
 	}
-	return parsed, nil
+	key := keyOf(state.Sum{}, closure)
+	if e := w.use(w.cache.get(key)); e != nil {
+		return e
+	}
+	defer w.cache.reserve(parsingBytes(t, closureBytes(closure)))()
+	imports := check.ParseImports(t, references)
+	if imports == nil {
+		return nil
+	}
+	return w.use(w.cache.put(&entry{key: key, imports: imports, bytes: entryBytes + imports.Bytes()}))
 }
 
 // invalid gives a code to an error of the package check.
@@ -97,48 +156,6 @@ func hasCode(err error, code int) bool {
 	return ok && cause.Code == code
 }
 
-// parseStored goes through the cache. The worker has its place when it returns a schema.
-func (w *worker) parseStored(s *state.Schema) (format.Schema, error) {
-	closure, refusal := w.image.Closure(s.Context, s.References)
-	if refusal != nil {
-		return nil, refused(refusal)
-	}
-	key := s.Sum()
-	for _, resolved := range closure {
-		sum := resolved.Version.Schema.Sum()
-		key = sha256.Sum256(append(key[:], sum[:]...))
-	}
-	if parsed := w.cache.get(key); parsed != nil {
-		return parsed, w.step()
-	}
-	parsed, err := w.parse(s.Type, s.Text(), closure, false)
-	if err != nil {
-		return nil, err
-	}
-	w.cache.put(key, parsed)
-	return parsed, nil
-}
-
-// keysOf gives an Avro schema with references the lookup key of its resolved form. Generated classes
-// send that form, with the referenced types inside.
-func (w *worker) keysOf(parsed format.Schema, t format.Type, references []state.Reference) (*state.Keys, error) {
-	keys := &state.Keys{Identity: sha256.Sum256([]byte(parsed.Identity()))}
-	if t == format.Avro && len(references) > 0 {
-		// A schema whose resolved form is above the limits cannot be sent in that form either.
-		if text, err := parsed.Formatted("resolved"); err == nil {
-			resolved, err := w.parse(t, text, nil, false)
-			if isRetriable(err) {
-				return nil, err
-			}
-			if err == nil {
-				parsed = resolved
-			}
-		}
-	}
-	keys.Lookup = sha256.Sum256([]byte(parsed.LookupKey()))
-	return keys, nil
-}
-
 // storedKeys parses a schema only once in a broker's life. One that cannot be parsed equals no other.
 func (w *worker) storedKeys(s *state.Schema) (*state.Keys, error) {
 	if keys := s.Keys.Load(); keys != nil {
@@ -147,7 +164,8 @@ func (w *worker) storedKeys(s *state.Schema) (*state.Keys, error) {
 	keys := &state.Keys{}
 	parsed, err := w.parseStored(s)
 	if err == nil {
-		keys, err = w.keysOf(parsed, s.Type, s.References)
+		keys = parsed.keys
+		w.drop(parsed)
 	}
 	if isRetriable(err) {
 		return nil, err
@@ -158,58 +176,4 @@ func (w *worker) storedKeys(s *state.Schema) (*state.Keys, error) {
 	}
 	s.Keys.Store(keys)
 	return keys, nil
-}
-
-// parsedCache keeps the stored schemas that were parsed last.
-type parsedCache struct {
-	share      *budget.Share
-	limitBytes int64
-
-	mu sync.Mutex
-	// +checklocks:mu
-	entries map[state.Sum]*list.Element
-	// +checklocks:mu
-	recent list.List
-	// +checklocks:mu
-	bytes int64
-}
-
-type cacheEntry struct {
-	key    state.Sum
-	parsed format.Schema
-	bytes  int64
-}
-
-func newParsedCache(share *budget.Share, limitBytes int64) *parsedCache {
-	return &parsedCache{share: share, limitBytes: limitBytes, entries: map[state.Sum]*list.Element{}}
-}
-
-func (c *parsedCache) get(key state.Sum) format.Schema {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	element := c.entries[key]
-	if element == nil {
-		return nil
-	}
-	c.recent.MoveToFront(element)
-	return element.Value.(cacheEntry).parsed
-}
-
-func (c *parsedCache) put(key state.Sum, parsed format.Schema) {
-	entry := cacheEntry{key, parsed, parsed.Bytes() + 256}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if entry.bytes > c.limitBytes || c.entries[key] != nil {
-		return
-	}
-	for c.bytes+entry.bytes > c.limitBytes {
-		oldest := c.recent.Remove(c.recent.Back()).(cacheEntry)
-		delete(c.entries, oldest.key)
-		c.bytes -= oldest.bytes
-		c.share.Release(oldest.bytes)
-		c.share.CountEvictions(1)
-	}
-	c.entries[key] = c.recent.PushFront(entry)
-	c.bytes += entry.bytes
-	c.share.Take(entry.bytes)
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"kaas/auth"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/transfer"
 	"kaas/internal/registry/state"
 )
 
@@ -89,26 +91,44 @@ func (s *Service) Schemas(
 	return versionsOf(s.visibleSubjects(image, c, prefix), f, latestOnly), nil
 }
 
+// aliasBytes is what an alias takes in a response's map, beside the names.
+const aliasBytes = 100
+
 // SchemasWithAliases is Schemas that also lists the subjects for which an alias has the prefix. It
 // returns those aliases by the subject that they stand for.
-func (s *Service) SchemasWithAliases(
+func (r *Response) SchemasWithAliases(
 	ctx context.Context, c Caller, prefix string, f Filter, latestOnly bool,
 ) (iter.Seq[*state.Version], map[string][]string, error) {
+	s := r.service
 	image, err := s.current(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	matches, _ := parsePrefix(prefix)
+	listed := func(alias, target string) bool { return matches(alias) && s.sees(c, alias) && s.sees(c, target) }
+	var bytes int64
+	for alias, target := range image.Aliases() {
+		if listed(alias, target) {
+			bytes += aliasBytes + 2*int64(len(alias)+len(target))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, limits.RegistryRequestTime)
+	defer cancel()
+	if bytes > transfer.SmallBytes {
+		if err := r.hold().GrowTo(ctx, bytes); err != nil {
+			return nil, nil, unavailable(err)
+		}
+	}
 	aliases := map[string][]string{}
 	for alias, target := range image.Aliases() {
-		if matches(alias) && s.sees(c, alias) && s.sees(c, target) {
+		if listed(alias, target) {
 			aliases[target] = append(aliases[target], alias)
 		}
 	}
 	subjects := func(yield func(string, state.Subject) bool) {
 		for subject, versions := range image.Subjects("") {
-			listed := aliases[subject] != nil || matches(subject) && s.sees(c, subject)
-			if listed && !yield(subject, versions) {
+			wanted := aliases[subject] != nil || matches(subject) && s.sees(c, subject)
+			if wanted && !yield(subject, versions) {
 				return
 			}
 		}

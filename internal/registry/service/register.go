@@ -9,6 +9,7 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/transfer"
 	"kaas/internal/registry/state"
 )
 
@@ -47,7 +48,7 @@ var errUnknownSchema = errors.New("the subject does not have the schema")
 func (s *Service) register(
 	ctx context.Context, c Caller, r Request, byManifest bool,
 ) (result Registration, err error) {
-	if err := s.require(c, auth.OperationWrite, r.Subject); err != nil {
+	if err := s.checkRequest(c, auth.OperationWrite, r); err != nil {
 		return result, err
 	}
 	if r.Version < state.Latest {
@@ -56,13 +57,16 @@ func (s *Service) register(
 	ctx, cancel := context.WithTimeout(ctx, limits.RegistryRequestTime)
 	defer cancel()
 
+	g := &registering{worker: s.newWorker(ctx), caller: c, request: r, byManifest: byManifest}
+	defer g.close()
+	g.held = s.memory.changes.Hold()
+	defer g.held.Release()
+
 	// Most registrations are serializers that start. They wait for no turn and, during a failover,
-	// for no leader.
-	var prepared *candidate
-	result.Version, err = readKnown(ctx, s, func(image *state.Image) (known *state.Version, err error) {
-		w := s.newWorker(ctx, image)
-		defer w.leave()
-		if prepared, known, err = w.prepare(c, r); err == nil && known == nil {
+	// for no leader. The others are checked before their turn, so that a slow one delays nobody.
+	result.Version, err = readKnown(ctx, s, func(image *state.Image) (*state.Version, error) {
+		known, err := g.propose(image)
+		if err == nil && known == nil {
 			err = errUnknownSchema
 		}
 		return known, err
@@ -70,57 +74,110 @@ func (s *Service) register(
 	if !errors.Is(err, errUnknownSchema) {
 		return result, err
 	}
-	err = holding(ctx, s.turns.of(prepared.Subject), func() error {
-		result, err = s.add(ctx, prepared, r, byManifest)
+	err = s.turns.holding(ctx, g.change.Subject, func() error {
+		g.hasTurn = true
+		result, err = g.add()
 		return err
 	})
 	return result, err
 }
 
+// registering is a registration in progress. It has nothing parsed while it waits.
+type registering struct {
+	*worker
+	caller     Caller
+	request    Request
+	byManifest bool
+	hasTurn    bool
+
+	// These are set by propose.
+	change   state.Change
+	warnings []string
+	keys     *state.Keys
+	held     *transfer.Hold
+}
+
+// propose returns the version that has the schema, or else sets the change that would add it.
+func (g *registering) propose(image *state.Image) (known *state.Version, err error) {
+	g.change = state.Change{}
+	g.held.Release()
+	err = g.run(image, func() (err error) {
+		var c *candidate
+		if c, known, err = g.prepare(g.caller, g.request); err != nil || known != nil {
+			return err
+		}
+		change, warnings, err := c.judge(g.byManifest)
+		if err == nil {
+			err = g.countChange(change.Content)
+		}
+		if err == nil {
+			g.change, g.warnings, g.keys = change, warnings, c.parsed.keys
+		}
+		return err
+	})
+	return known, err
+}
+
+// countChange counts what the memory of a request's body does not cover. A schema can inherit its
+// text or its metadata, and printing can make it longer.
+func (g *registering) countChange(content *state.Content) error {
+	bytes := len(content.Text)
+	if !g.byManifest {
+		bytes = max(bytes-len(g.request.Content.Text), 0)
+	}
+	contract, err := contractBytes(*content)
+	if err != nil {
+		return err
+	}
+	copies := requestCopies * int64(bytes+contract)
+	if !g.hasTurn {
+		return g.keep(g.held, copies)
+	}
+	// Those who have the pool may be waiting for this turn.
+	g.held.Add(copies)
+	return nil
+}
+
 // add checks and submits until the leader finds that nothing has changed in between.
-func (s *Service) add(ctx context.Context, c *candidate, r Request, byManifest bool) (Registration, error) {
+func (g *registering) add() (Registration, error) {
 	for range staleAttempts {
-		if image := s.image(); !c.holdsIn(image, r.Subject) {
-			w := s.newWorker(ctx, image)
-			again, known, err := w.prepare(c.caller, r)
-			w.leave()
-			if err != nil || known != nil {
+		if image := g.Service.image(); !g.holdsIn(image) {
+			if known, err := g.propose(image); err != nil || known != nil {
 				return Registration{Version: known}, err
 			}
-			c = again
 		}
-		change, warnings, err := c.judge(byManifest)
-		if err != nil {
-			return Registration{}, err
-		}
-		result, err := s.submit(ctx, change)
+		result, err := g.submit(g.ctx, g.change)
 		if err != nil {
 			return Registration{}, err
 		}
 		if !result.Stale {
-			return s.committed(c.Subject, result, warnings)
+			return g.committed(result)
 		}
-		if _, err := s.current(ctx); err != nil {
+		if _, err := g.current(g.ctx); err != nil {
 			return Registration{}, err
 		}
 	}
 	return Registration{}, refuse(state.CodeTimeout, "Subject '%s' changed %d times while the schema was checked. "+
-		"Try again.", c.Subject, staleAttempts)
+		"Try again.", g.change.Subject, staleAttempts)
 }
 
-func (s *Service) committed(subject string, result state.Result, warnings []string) (Registration, error) {
-	version := s.image().Subject(subject).Version(result.Version)
+func (g *registering) committed(result state.Result) (Registration, error) {
+	version := g.Service.image().Subject(g.change.Subject).Version(result.Version)
 	if version == nil || version.Schema.ID != result.ID {
 		return Registration{}, refuse(state.CodeTimeout, "Version %d of subject '%s' was registered, and another "+
-			"request has deleted it at once. Try again.", result.Version, subject)
+			"request has deleted it at once. Try again.", result.Version, g.change.Subject)
 	}
-	return Registration{Version: version, Added: true, Warnings: warnings}, nil
+	// The next registration in the subject then need not parse this one to search it.
+	if version.Schema.Sum() == g.change.Content.Sum() {
+		version.Schema.Keys.CompareAndSwap(nil, g.keys)
+	}
+	return Registration{Version: version, Added: true, Warnings: g.warnings}, nil
 }
 
-// holdsIn reports whether the candidate would be the same for another image.
-func (c *candidate) holdsIn(image *state.Image, requested string) bool {
-	return image == c.image || image.Resolve(state.Canonical(requested)) == c.Subject &&
-		image.Digest(c.Subject, c.Content.References) == c.image.Digest(c.Subject, c.Content.References)
+// holdsIn reports whether the change would be the same for another image.
+func (g *registering) holdsIn(image *state.Image) bool {
+	return image == g.image || image.Resolve(state.Canonical(g.request.Subject)) == g.change.Subject &&
+		image.Digest(g.change.Subject, g.change.Content.References) == g.change.Digest
 }
 
 // prepare returns the version that has the schema, or else the content that a new one would get.
@@ -169,7 +226,6 @@ func (c *candidate) findRegistered() (*state.Version, error) {
 
 // judge returns the change for the leader, if the candidate may become a new version.
 func (c *candidate) judge(byManifest bool) (change state.Change, warnings []string, err error) {
-	defer c.leave()
 	if err := c.checkPermitted(byManifest); err != nil {
 		return change, nil, err
 	}
@@ -188,7 +244,7 @@ func (c *candidate) judge(byManifest bool) (change state.Change, warnings []stri
 		}
 		warnings = verdict.Warnings
 	}
-	contractBytes, err := c.contractBytes()
+	contractBytes, err := contractBytes(c.Content)
 	if err != nil {
 		return change, nil, err
 	}
@@ -277,26 +333,29 @@ func InvalidVersion(version any) error {
 
 // Lookup returns the version of a subject that has a schema.
 func (s *Service) Lookup(ctx context.Context, caller Caller, r Request, withDeleted bool) (*state.Version, error) {
-	if err := s.require(caller, auth.OperationDescribe, r.Subject); err != nil {
+	if err := s.checkRequest(caller, auth.OperationDescribe, r); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, limits.RegistryRequestTime)
 	defer cancel()
 	r.ID, r.Version = nil, 0
-	return readKnown(ctx, s, func(image *state.Image) (*state.Version, error) {
-		w := s.newWorker(ctx, image)
-		defer w.leave()
-		c, err := w.newCandidate(caller, auth.OperationDescribe, r)
-		if err != nil {
-			return nil, err
-		}
-		if !image.Subject(c.Subject).Exists(withDeleted) {
-			return nil, refused(state.NoSubject(c.Subject))
-		}
-		version, err := c.lookUp(withDeleted)
-		if err == nil && version == nil {
-			err = refuse(state.CodeNoSchema, "Schema not found. No version of subject '%s' has it.", c.Subject)
-		}
+	w := s.newWorker(ctx)
+	defer w.close()
+	return readKnown(ctx, s, func(image *state.Image) (version *state.Version, err error) {
+		err = w.run(image, func() error {
+			c, err := w.newCandidate(caller, auth.OperationDescribe, r)
+			if err != nil {
+				return err
+			}
+			if !image.Subject(c.Subject).Exists(withDeleted) {
+				return refused(state.NoSubject(c.Subject))
+			}
+			version, err = c.lookUp(withDeleted)
+			if err == nil && version == nil {
+				err = refuse(state.CodeNoSchema, "Schema not found. No version of subject '%s' has it.", c.Subject)
+			}
+			return err
+		})
 		return version, err
 	})
 }

@@ -72,23 +72,24 @@ type Options struct {
 // Service is safe for concurrent use. Its methods return errors of the type *Error. What they
 // return of an image is immutable, and shared with other callers.
 type Service struct {
-	options Options
-	memory  *memory
-	cache   *parsedCache
-	// workers has an element for each goroutine that parses or compares schemas.
-	workers chan struct{}
-	turns   *turns
+	options    Options
+	memory     *memory
+	cache      *parsedCache
+	lanes      []lane
+	turns      *turns
+	renderings *renderings
 }
 
 // New starts no goroutine.
 func New(o Options) *Service {
 	memory := newMemory(o.Memory)
 	return &Service{
-		options: o,
-		memory:  memory,
-		cache:   newParsedCache(o.Memory, memory.cacheBytes),
-		workers: make(chan struct{}, memory.workers()),
-		turns:   newTurns(),
+		options:    o,
+		memory:     memory,
+		cache:      newParsedCache(o.Memory, memory.cacheBytes),
+		lanes:      newLanes(o.Memory),
+		turns:      &turns{bySubject: map[string]*turn{}},
+		renderings: &renderings{byKey: map[renderingKey]*rendering{}},
 	}
 }
 

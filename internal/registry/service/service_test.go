@@ -249,22 +249,6 @@ func TestAFullRegistryRefusesOnlyNewSchemas(t *testing.T) {
 	}
 }
 
-func TestLargeRequestsWaitForEachOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		share := budget.NewShare("schemas", 4<<20)
-		s := memregistry.New(service.Options{Memory: share}).Service
-		release, err := s.AdmitRequest(t.Context(), limits.RegistryRequestBytes)
-		testutil.Must(t, err)
-		expect(t, state.CodeTimeout, code(s.AdmitRequest(t.Context(), service.SmallRequestBytes+1)))
-		releaseSmall, err := s.AdmitRequest(t.Context(), service.SmallRequestBytes)
-		testutil.Must(t, err)
-		release()
-		releaseSmall()
-		expect(t, 0, int(share.UsedBytes()))
-		expect(t, 0, code(s.AdmitRequest(t.Context(), limits.RegistryRequestBytes)))
-	})
-}
-
 func TestAChainOfReferencesHasALimit(t *testing.T) {
 	s := memregistry.New(service.Options{}).Service
 	for n := 0; n <= limits.RegistryReferences+1; n++ {

@@ -114,8 +114,9 @@ type Schema struct {
 	sum      Sum
 	identity string
 	// The text is kept only inside the JSON of a response, so that a lookup encodes nothing.
-	fields []byte
-	textAt int
+	fields    []byte
+	textAt    int
+	textBytes int
 }
 
 // Keys are hashes of a parsed schema's Identity and LookupKey.
@@ -124,7 +125,7 @@ type Keys struct{ Identity, Lookup Sum }
 func newSchema(context string, id int32, guid uuid.UUID, c Content, identity string) *Schema {
 	s := &Schema{
 		Context: context, ID: id, GUID: guid, Type: c.Type, References: c.References,
-		Metadata: c.Metadata, RuleSet: c.RuleSet, sum: c.Sum(), identity: identity,
+		Metadata: c.Metadata, RuleSet: c.RuleSet, sum: c.Sum(), identity: identity, textBytes: len(c.Text),
 	}
 	s.fields = Fields(guid, c)
 	// Quotes inside of strings are escaped, and the text is the last member.
@@ -148,13 +149,16 @@ func Fields(guid uuid.UUID, c Content) []byte {
 // Fields is what the function Fields returns for the schema. The caller must not change it.
 func (s *Schema) Fields() []byte { return s.fields }
 
-// Text returns a copy of the schema's text.
-func (s *Schema) Text() (text string) {
-	if err := json.Unmarshal(s.fields[s.textAt:len(s.fields)-1], &text); err != nil {
-		panic(err) // newSchema has encoded it.
-	}
-	return text
+// FieldsBeforeText is the part of Fields that the quoted text and the closing brace follow.
+func (s *Schema) FieldsBeforeText() []byte { return s.fields[:s.textAt] }
+
+// Quoted returns the schema's text without a copy.
+func (s *Schema) Quoted() Quoted {
+	return Quoted{JSON: s.fields[s.textAt : len(s.fields)-1], TextBytes: s.textBytes}
 }
+
+// Text returns a copy of the schema's text.
+func (s *Schema) Text() string { return s.Quoted().Text() }
 
 // Content returns what the id stands for.
 func (s *Schema) Content() Content {

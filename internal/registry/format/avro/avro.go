@@ -11,8 +11,8 @@ import (
 )
 
 type schema struct {
-	root                        *avroschema.Type
-	text, normalized, lookupKey string
+	root             *avroschema.Type
+	text, normalized string
 	// source is the Source of the types that the schema's own text defines.
 	source int
 	// imported has the names that the references define.
@@ -20,30 +20,53 @@ type schema struct {
 	heapBytes int64
 }
 
-// Parse reads a schema. The names of the references do not matter: the schema can use every type
-// that one of them defines.
-func Parse(in format.Input) (format.Schema, error) {
-	var parser avroschema.Parser
-	s := &schema{source: len(in.References), heapBytes: int64(len(in.Text))}
-	for _, reference := range in.References {
-		if _, err := parser.Parse(reference.Text); err != nil {
+// imports is a parser that has read the references.
+type imports struct {
+	parser    avroschema.Parser
+	names     map[avroschema.Name]bool
+	textBytes int64
+}
+
+func (i *imports) Bytes() int64      { return i.textBytes + i.parser.HeapBytes() }
+func (i *imports) AreRetained() bool { return true }
+
+// ParseImports reads references for Input.Imports.
+func ParseImports(references []format.Reference) (format.Imports, error) {
+	i := &imports{}
+	for _, reference := range references {
+		if _, err := i.parser.Parse(reference.Text); err != nil {
 			return nil, fmt.Errorf("the reference %.200q: %w", reference.Name, marked(err))
 		}
-		s.heapBytes += int64(len(reference.Text))
+		i.textBytes += int64(len(reference.Text))
 	}
-	s.imported = parser.Names()
+	i.names = i.parser.Names()
+	return i, nil
+}
+
+// Parse reads a schema. The names of the references do not matter: the schema can use every type
+// that one of them defines.
+func Parse(in format.Input) (_ format.Schema, err error) {
+	s := &schema{source: len(in.References), heapBytes: int64(len(in.Text))}
+	if in.Imports == nil {
+		if in.Imports, err = ParseImports(in.References); err != nil {
+			return nil, err
+		}
+		s.heapBytes += in.Imports.Bytes()
+	}
+	references := in.Imports.(*imports)
+	s.imported = references.names
+	parser := references.parser.Clone()
 	parse := parser.Parse
 	if in.New {
 		parse = parser.ParseStrict
 	}
-	var err error
 	if s.root, err = parse(in.Text); err != nil {
 		return nil, marked(err)
 	}
 	if err := s.printForms(); err != nil {
 		return nil, err
 	}
-	s.heapBytes += parser.HeapBytes()
+	s.heapBytes += parser.HeapBytes() - references.parser.HeapBytes()
 	return s, nil
 }
 
@@ -59,19 +82,25 @@ func (s *schema) printForms() (err error) {
 	if s.text, err = s.print(style{}); err != nil {
 		return err
 	}
-	if s.normalized, err = s.print(style{sorted: true}); err != nil {
-		return err
-	}
-	s.lookupKey, err = s.print(style{sorted: true, withoutJavaString: true})
-	s.heapBytes += int64(len(s.text) + len(s.normalized) + len(s.lookupKey))
+	s.normalized, err = s.print(style{sorted: true})
+	s.heapBytes += int64(len(s.text) + len(s.normalized))
 	return err
 }
 
 func (s *schema) Text() string       { return s.text }
 func (s *schema) Normalized() string { return s.normalized }
 func (s *schema) Identity() string   { return s.text }
-func (s *schema) LookupKey() string  { return s.lookupKey }
 func (s *schema) Bytes() int64       { return s.heapBytes }
+
+// LookupKey has the referenced types inside, because generated classes send that form.
+func (s *schema) LookupKey() string {
+	key, err := s.print(style{sorted: true, withoutJavaString: true, resolved: true})
+	if err != nil {
+		// That form is too deep to be sent. This one is at most as deep as the text.
+		key, _ = s.print(style{sorted: true, withoutJavaString: true})
+	}
+	return key
+}
 
 func (s *schema) Fields() (names []string) {
 	if s.root.Kind == avroschema.Record {

@@ -35,6 +35,19 @@ func Parse(in format.Input) (format.Schema, error) {
 	return s, nil
 }
 
+// ParseImports reads references for Input.Imports.
+func ParseImports(references []format.Reference) (format.Imports, error) {
+	in, err := asText(format.Input{References: references})
+	if err != nil {
+		return nil, err
+	}
+	imports, err := protofile.CompileImports(in.References)
+	if err != nil {
+		return nil, err
+	}
+	return imports, nil
+}
+
 // shorten cuts an error that quotes a long part of the schema.
 func shorten(err error) error {
 	const maxErrorBytes = 1000

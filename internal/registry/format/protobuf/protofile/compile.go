@@ -53,13 +53,35 @@ type compiler struct {
 	linked  map[string]linker.File
 	symbols linker.Symbols
 	strict  bool
+	// shared is empty unless the references are linked already.
+	shared Imports
 	// These are sums over all files.
-	nodes, nameBytes, extensionRanges int
+	counts
+}
+
+// counts are what the limits look at.
+type counts struct{ nodes, nameBytes, extensionRanges int }
+
+func (c counts) sizeBytes() int {
+	const perNodeBytes = 192
+	return perNodeBytes*c.nodes + c.nameBytes
 }
 
 // Compile links a text with its references. Unless in.New is set, it checks only that names are
 // unique and that types exist. The references are never checked further.
 func Compile(in format.Input) (*Result, error) {
+	if shared, ok := in.Imports.(*Imports); ok {
+		c := newCompiler(in)
+		c.shared = *shared
+		// The linker checks linked imports more strictly, and its errors lack their positions.
+		if result, err := c.compile(in.Text); err == nil {
+			return result, nil
+		}
+	}
+	return newCompiler(in).compile(in.Text)
+}
+
+func newCompiler(in format.Input) *compiler {
 	c := &compiler{
 		texts:  map[string]string{},
 		parsed: map[string]*source{},
@@ -70,7 +92,11 @@ func Compile(in format.Input) (*Result, error) {
 	for _, r := range in.References {
 		c.texts[r.Name] = r.Text
 	}
-	c.texts[RootName] = in.Text
+	return c
+}
+
+func (c *compiler) compile(text string) (*Result, error) {
+	c.texts[RootName] = text
 	if err := c.parse(RootName); err != nil {
 		return nil, err
 	}
@@ -85,10 +111,9 @@ func Compile(in format.Input) (*Result, error) {
 		return nil, err
 	}
 
-	const perNodeBytes = 192
 	result := c.Result // a copy, so that the syntax trees are freed
 	result.File = root.(linker.Result)
-	result.SizeBytes = perNodeBytes*c.nodes + c.nameBytes
+	result.SizeBytes = c.sizeBytes()
 	return &result, nil
 }
 
@@ -103,6 +128,8 @@ func (c *compiler) link(name string) (linker.File, error) {
 	var file linker.File
 	var err error
 	switch builtIn := googleImport(name); {
+	case c.shared.isLinked(name):
+		file, err = c.linkShared(name)
 	case c.parsed[name] != nil:
 		file, err = c.linkText(name)
 	case builtIn == nil:

@@ -41,6 +41,7 @@ type source struct {
 	imports []*ast.ImportNode
 	// lookups is the number of identifiers times the scopes around each.
 	lookups int
+	counts
 }
 
 // parse reads a file and those that it imports. It passes over the ones without a text.
@@ -51,6 +52,9 @@ func (c *compiler) parse(name string) (err error) {
 	}
 	if !ok && text == "" || c.parsed[name] != nil {
 		return nil
+	}
+	if c.shared.parsed[name] != nil {
+		return c.parseShared(name)
 	}
 	if err := checkPunctuation(text); err != nil {
 		return err
@@ -72,12 +76,18 @@ func (c *compiler) parse(name string) (err error) {
 			file.imports = append(file.imports, d)
 		}
 	}
+	before := c.counts
 	if err := c.measure(file, file.tree, top); err != nil {
 		return err
 	}
+	file.counts = counts{c.nodes - before.nodes, c.nameBytes - before.nameBytes, c.extensionRanges - before.extensionRanges}
 	for _, declaration := range file.tree.Decls {
 		c.hideMapEntries(declaration, packageName)
 	}
+	return c.parseImports(file)
+}
+
+func (c *compiler) parseImports(file *source) (err error) {
 	for i := 0; i < len(file.imports) && err == nil; i++ {
 		err = c.parse(file.imports[i].Name.AsString())
 	}
