@@ -19,7 +19,6 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/allowance"
 	"kaas/internal/base/budget"
 	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
@@ -201,9 +200,9 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, caller Caller) e
 		return nil
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		form := c.memory.forms.Hold()
+		form, err := c.receiveForm(w, r)
 		defer form.Release()
-		if err := c.awaitForm(r, &form); err != nil || !admitChange(w, r) {
+		if err != nil || !admitChange(w, r) {
 			return err
 		}
 	}
@@ -221,40 +220,10 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, caller Caller) e
 		http.NotFound(w, r)
 		return nil
 	}
-	p := c.newPage(r, caller)
-	held := c.memory.pages.Hold()
-	defer held.Release()
-	body, err := c.render(r.Context(), p, build, &held)
-	if err != nil {
-		return err
-	}
-	if p.redirect != "" {
-		w.Header().Set("Location", p.redirect) // relative, for a proxy that adds a prefix
-		w.WriteHeader(http.StatusSeeOther)
-		return nil
-	}
-	// These fail only if the client has gone, or for a test's writer, which has no deadline.
-	sender := http.NewResponseController(w)
-	_ = sender.SetWriteDeadline(time.Now().Add(consoleRequestTimeout))
-	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.WriteHeader(p.status)
-	_, _ = w.Write(body)                     // the view has escaped it
-	_ = sender.SetWriteDeadline(time.Time{}) // the connection may be used for other paths
-	return nil
+	return c.servePage(w, r, caller, build)
 }
 
-func (c *Console) awaitForm(r *http.Request, held *allowance.Holding) error {
-	ctx, cancel := context.WithTimeout(r.Context(), consoleTurnWait)
-	defer cancel()
-	sizeBytes := int64(consoleFormBytes)
-	if r.ContentLength >= 0 {
-		sizeBytes = min(sizeBytes, r.ContentLength)
-	}
-	return c.memory.await(ctx, held, formHeapPerByte*sizeBytes)
-}
-
-// render leaves the body's memory in held, because a slow browser keeps it beyond the page's turn.
-func (c *Console) render(ctx context.Context, p *page, build func(*page) error, held *allowance.Holding) (body []byte, err error) {
+func (c *Console) render(ctx context.Context, p *page, build func(*page) error) (body []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, consoleTurnWait)
 	defer cancel()
 	select {
@@ -263,17 +232,18 @@ func (c *Console) render(ctx context.Context, p *page, build func(*page) error, 
 	case <-ctx.Done():
 		return nil, errBusy
 	}
-	if err := c.memory.await(ctx, held, c.pageBytes()); err != nil {
+	held := c.memory.pages.Hold()
+	defer held.Release()
+	if err := c.memory.await(ctx, &held, c.pageBytes()); err != nil {
 		return nil, err
 	}
-	p.held = held
+	p.held = &held
 	contain.Point("console.page", p.Query.Get("name"))
 	if err := build(p); err != nil {
 		return nil, err
 	}
 	var html bytes.Buffer
 	err = p.view().Render(&html)
-	held.Set(int64(html.Cap()))
 	return html.Bytes(), err
 }
 

@@ -8,6 +8,7 @@ import (
 	"kaas/internal/base/allowance"
 	"kaas/internal/base/budget"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/transfer"
 )
 
 const (
@@ -18,6 +19,8 @@ const (
 	// A page takes pageHeapBytes, and rowHeapBytes for each topic and group that it may sort.
 	pageHeapBytes = 128 << 10
 	rowHeapBytes  = 200
+	// messageHeapPerByte covers a message as a hex dump or escaped, in a buffer that doubles.
+	messageHeapPerByte = 16
 	// formHeapPerByte covers a form as it was read, as a string, and decoded.
 	formHeapPerByte = 4
 	// scanHeapBytes is what a scan waits for. It takes more when it meets large batches, and other
@@ -35,8 +38,11 @@ var errNoMemory = fmt.Errorf("%w. Its share of the broker's memory is in use; "+
 
 // memory is the console's part of its share.
 type memory struct {
-	share                        *budget.Share
-	pages, forms, scans, history *allowance.Allowance
+	share                 *budget.Share
+	pages, scans, history *allowance.Allowance
+	forms                 *transfer.Uploads
+	// sending has the pages that are built.
+	sending *transfer.Pool
 	// batchBytes bounds a batch, a decompressed record, and the messages that one scan keeps.
 	batchBytes int
 	// decodeBytes bounds a key or value that is decoded, or that a filter parses.
@@ -46,10 +52,16 @@ type memory struct {
 func newMemory(b *budget.Budget) memory {
 	// A scan may hold all of these at once, and a value takes up to 60 times its size as a tree.
 	batchBytes := int(min(allowance.LargestItemBytes(b)/8, limits.ConsoleBatchBytes))
+	forms := transfer.UploadLimits{
+		BodyBytes: consoleFormBytes, Copies: formHeapPerByte, Wait: consoleTurnWait,
+		PoolBytes: allowance.Of(b.Console, allowance.ConsoleForms).LimitBytes(),
+	}
+	pages := allowance.Of(b.Console, allowance.ConsolePages)
 	return memory{
 		share:       b.Console,
-		pages:       allowance.Of(b.Console, allowance.ConsolePages),
-		forms:       allowance.Of(b.Console, allowance.ConsoleForms),
+		pages:       pages,
+		sending:     transfer.NewPool(b.Console, pages.LimitBytes()),
+		forms:       transfer.NewUploads(b.Console, forms),
 		scans:       allowance.Of(b.Console, allowance.ConsoleScans),
 		history:     allowance.Of(b.Console, allowance.ConsoleHistory),
 		batchBytes:  batchBytes,
@@ -74,6 +86,17 @@ func (c *Console) pageBytes() int64 {
 		return pageHeapBytes
 	}
 	return pageHeapBytes + c.sampler.latest.heapBytes()
+}
+
+// awaitMessages waits for the memory that showing some messages takes.
+func (c *Console) awaitMessages(p *page, messages []message) error {
+	sizeBytes := int64(pageHeapBytes)
+	for i := range messages {
+		sizeBytes += messageHeapPerByte * int64(messages[i].sizeBytes())
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, consoleTurnWait)
+	defer cancel()
+	return c.memory.await(ctx, p.held, sizeBytes)
 }
 
 // heapBytes leaves out the history.

@@ -22,16 +22,21 @@ func TestFullShareRefusesAfterAShortWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(Options{Config: &config.Broker{HTTPConsoleMessagesEnable: true}, Memory: budget.New(128 << 20)})
 		defer c.Close()
-		for _, a := range []*allowance.Allowance{c.memory.pages, c.memory.forms, c.memory.scans} {
+		for _, a := range []*allowance.Allowance{c.memory.pages, c.memory.scans} {
 			others := a.Hold()
 			others.Set(a.LimitBytes())
 		}
+		form := func() *http.Request {
+			return httptest.NewRequest(http.MethodPost, "/produce", strings.NewReader(strings.Repeat("a", consoleFormBytes)))
+		}
+		_, err := c.receiveForm(httptest.NewRecorder(), form())
+		expect(t, "the error of the first form", err, nil)
 		began, response := time.Now(), httptest.NewRecorder()
-		c.Serve(response, httptest.NewRequest(http.MethodPost, "/produce", strings.NewReader("a=b")), Caller{LoggedIn: true})
+		c.Serve(response, form(), Caller{LoggedIn: true})
 		expect(t, "the status", response.Code, http.StatusServiceUnavailable)
 		expect(t, "the message", response.Body.String(), errNoMemory.Error()+"\n")
 		expect(t, "the wait", time.Since(began), consoleTurnWait)
-		_, err := c.render(t.Context(), nil, nil, new(c.memory.pages.Hold()))
+		_, err = c.render(t.Context(), nil, nil)
 		expect(t, "the error of a page", err, errNoMemory)
 		_, err = c.readMessages(t.Context(), Caller{}, "t", messageQuery{})
 		expect(t, "the error of a scan", err, errNoMemory)

@@ -47,6 +47,9 @@ func (c *Console) messages(p *page) error {
 		return p.refuse(http.StatusBadRequest, "Cannot show messages: %v.", err)
 	}
 	found := c.gatherMessages(p.Caller, topic, q)
+	if err := c.awaitMessages(p, found.Messages); err != nil {
+		return err
+	}
 	p.Browser = &browser{Title: "All partitions", Format: p.Query.Get("format"), Messages: found.Messages}
 	if len(q.Spans) == 1 {
 		p.Browser.Title = fmt.Sprint("Partition ", q.Spans[0].Partition)
