@@ -98,6 +98,7 @@ func TestWaitingRegistrationsHoldOnlyWhatIsCounted(t *testing.T) {
 			}
 			close(commit)
 			all.Wait()
+			s.CountMemory()
 			expect(t, int(other.Log.Image().Bytes()), int(share.UsedBytes()))
 		})
 	}
