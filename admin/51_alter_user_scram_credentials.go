@@ -230,6 +230,7 @@ func (a *Admin) changeCredentials(r *codec.Request, user string, changes credent
 		if credential, changed := changes[mechanismSHA256]; changed {
 			auth.SetCredentialSHA256(resource, credential)
 		}
+		a.Users.MarkRequested(resource, changes[mechanismSHA512], changes[mechanismSHA256])
 		return true, nil
 	})
 	// The principal of a tls user is CN=name, so a request for the plain name does not find it.

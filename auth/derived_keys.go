@@ -2,39 +2,98 @@ package auth
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
 
 	"kaas/auth/scram"
+	"kaas/internal/security/keyrecord"
+	"kaas/meta"
 )
 
-// DerivedKeys are SCRAM keys that are kept outside the KafkaUser resources, as in cluster mode.
+// DerivedKeys are the SCRAM keys of the passwords in Secrets, which stay out of the users' specs.
 // Only the Directory sees them, so no admin request can copy them into a resource.
 type DerivedKeys interface {
 	// Load reads the keys for the first time. It does not fail: without keys, only logins do.
 	Load(ctx context.Context)
 	// Watch calls changed after each change of the keys, until ctx ends. changed must not block.
 	Watch(ctx context.Context, changed func())
-	// Credential returns what the user with this uid logs in with. ofSpec is
-	// spec.authentication.scram. Both may be nil.
-	Credential(uid string, ofSpec *scram.Credential) *scram.Credential
+	// Record returns the keys of the user with this uid, or nil.
+	Record(uid string) *keyrecord.Record
+	// Expected reports whether a user without a record is about to get one. The keys in its spec
+	// may be those of an older password, so they do not count meanwhile.
+	Expected(user *meta.KafkaUser) bool
 }
 
-// withDerivedKeys returns the account with the credential that is in force. The spec decides
-// whether the user has a SCRAM login at all.
-func (a *Account) withDerivedKeys(keys DerivedKeys, uid string) *Account {
+// ParseSpecKeys reads the keys in spec.authentication.
+func ParseSpecKeys(resource *meta.KafkaUser) (keyrecord.SpecKeys, error) {
+	user := &User{OwnSHA256: HasOwnSHA256(resource)}
+	err := user.readAuthentication(resource.Spec.Authentication)
+	return user.specKeys(&resource.Metadata), err
+}
+
+func (u *User) specKeys(metadata *meta.ObjectMeta) keyrecord.SpecKeys {
+	return keyrecord.SpecKeys{
+		SHA512: u.Credential, SHA256: u.CredentialSHA256,
+		Derived: u.CredentialSHA256 != nil && !u.OwnSHA256,
+		Marks:   metadata.Annotations[keyrecord.RequestAnnotation],
+	}
+}
+
+// inForce returns the entry's account with the credentials that count. The spec decides whether
+// the user has a SCRAM login at all. withheld says that it has none until its record is there.
+func (e *entry) inForce(keys DerivedKeys) (_ *Account, withheld bool) {
+	a := e.account
 	if keys == nil || a.Type != TypeScramSHA512 && a.Credential == nil {
-		return a
+		return a, false
 	}
-	credential := keys.Credential(uid, a.Credential)
-	sha256 := a.CredentialSHA256
-	if both, ok := keys.(DerivedKeysSHA256); ok {
-		sha256 = both.CredentialSHA256(uid, a.Credential, a.CredentialSHA256)
+	var sha512, sha256 *scram.Credential
+	record := keys.Record(e.object.Metadata.UID)
+	withheld = record == nil && e.unconfirmed != nil && keys.Expected(e.unconfirmed)
+	if !withheld {
+		sha512, sha256 = record.Choose(a.specKeys(&e.object.Metadata))
 	}
-	if credential == a.Credential && sha256 == a.CredentialSHA256 {
-		return a
+	if sha512 == a.Credential && sha256 == a.CredentialSHA256 {
+		return a, false
 	}
 	user, account := *a.User, *a
-	user.Credential, user.CredentialSHA256, account.User = credential, sha256, &user
-	return &account
+	user.Credential, user.CredentialSHA256, account.User = sha512, sha256, &user
+	return &account, withheld
+}
+
+// awaitsKeys reports whether an accepted spec has keys that those of a Secret may soon replace.
+func (d *Directory) awaitsKeys(resource *meta.KafkaUser, user *User) bool {
+	keys := d.options.Keys
+	if keys == nil || user.Type != TypeScramSHA512 || user.accepted != nil {
+		return false
+	}
+	hasKeys := user.Credential != nil || user.CredentialSHA256 != nil
+	return hasKeys && keys.Record(resource.Metadata.UID) == nil && keys.Expected(resource)
+}
+
+// MarkRequested marks the keys that AlterUserScramCredentials has put into a user, so that they
+// count until its Secret is next edited. Other keys in the spec count as they did before.
+func (d *Directory) MarkRequested(resource *meta.KafkaUser, requested ...*scram.Credential) {
+	var record *keyrecord.Record
+	if d.options.Keys != nil {
+		record = d.options.Keys.Record(resource.Metadata.UID)
+	}
+	var marks []string
+	if spec, err := ParseSpecKeys(resource); record != nil && err == nil {
+		sha512, sha256 := record.Counting(spec)
+		for _, c := range append(requested, sha512, sha256) {
+			if c != nil && !slices.Contains(marks, record.Mark(c)) {
+				marks = append(marks, record.Mark(c))
+			}
+		}
+	}
+	annotations := map[string]string{}
+	maps.Copy(annotations, resource.Metadata.Annotations)
+	delete(annotations, keyrecord.RequestAnnotation)
+	if len(marks) > 0 {
+		annotations[keyrecord.RequestAnnotation] = strings.Join(marks, ",")
+	}
+	resource.Metadata.Annotations = annotations
 }
 
 // watchKeys runs keys.Watch until stop is called.

@@ -14,6 +14,7 @@ import (
 	"kaas/auth/scram"
 	"kaas/internal/base/aclgap"
 	"kaas/internal/base/limits"
+	"kaas/internal/security/keyrecord"
 	"kaas/internal/service/listwatch"
 	"kaas/meta"
 )
@@ -28,6 +29,8 @@ type Account struct {
 	Resource string // metadata.name
 	rules    *rules
 	bindings int // operations of all ACLs
+	// refusal is WithoutAuthorizer of the user.
+	refusal error
 }
 
 // withOverride is the account with that quota override.
@@ -43,6 +46,7 @@ func (a *Account) withOverride(override map[string]float64) *Account {
 // newAccount compiles a user.
 func newAccount(user *User, resource string) *Account {
 	account := &Account{User: user, Resource: resource, rules: newRules(user.ACLs)}
+	account.refusal = user.WithoutAuthorizer()
 	for i := range user.ACLs {
 		account.bindings += len(user.ACLs[i].Operations)
 	}
@@ -53,6 +57,7 @@ func newAccount(user *User, resource string) *Account {
 type set struct {
 	accounts map[string]*Account // by principal, "User:alice"
 	bindings int                 // of all accounts
+	denies   bool                // some account has a deny ACL
 	everyone *rules              // of the principal "User:*"
 	// named holds a rule that allows everything for each resource pattern of any
 	// ACL; nil unless somebody needs to know what no ACL is about.
@@ -82,6 +87,8 @@ type Directory struct {
 	gap     aclgap.Gap
 	gapTask *listwatch.Task
 
+	connections connections
+
 	mu sync.Mutex
 	// +checklocks:mu
 	observed map[string]observation // by resource name
@@ -98,6 +105,8 @@ type DirectoryOptions struct {
 	Logger *slog.Logger
 	// IndexResources keeps what allow.everyone.if.no.acl.found asks for.
 	IndexResources bool
+	// NoAuthorizer says that nothing enforces the ACLs; see Refusal.
+	NoAuthorizer bool
 	// Changed, when given, is called after each publication, on the directory's
 	// goroutine.
 	Changed func()
@@ -145,6 +154,8 @@ type entry struct {
 	// they stand in a manifest take ten times the memory.
 	object  *meta.KafkaUser
 	account *Account
+	// unconfirmed is the whole resource while it awaitsKeys, and otherwise nil.
+	unconfirmed *meta.KafkaUser
 }
 
 // EmptyDirectory knows nobody.
@@ -239,13 +250,19 @@ func (d *Directory) note(event meta.Event) (changed bool) {
 	}
 	next := &entry{object: withoutSpec(object)}
 	d.state[name] = next
-	if old != nil && sameSpec(old.object, object) {
+	unedited := old != nil && sameSpec(old.object, object)
+	if unedited {
 		next.account = old.account
-		if observe(&old.object.Metadata).override == observe(&object.Metadata).override {
-			return false // status
-		}
 	} else {
 		next.account = d.parse(object, old)
+	}
+	if d.awaitsKeys(object, next.account.User) {
+		next.unconfirmed = object
+	}
+	if unedited && observe(&old.object.Metadata).override == observe(&object.Metadata).override {
+		sameMarks := old.object.Metadata.Annotations[keyrecord.RequestAnnotation] ==
+			object.Metadata.Annotations[keyrecord.RequestAnnotation]
+		return !sameMarks || (old.unconfirmed == nil) != (next.unconfirmed == nil)
 	}
 	override, err := ParseQuotaOverride(object)
 	if err != nil {
@@ -319,10 +336,15 @@ func (d *Directory) publish() {
 		if other := winners[principal]; other != nil && meta.CompareAge(other, e.object) <= 0 {
 			continue // the oldest has the name
 		}
-		winners[principal], next.accounts[principal] = e.object, e.account.withDerivedKeys(d.options.Keys, e.object.Metadata.UID)
+		account, withheld := e.inForce(d.options.Keys)
+		winners[principal], next.accounts[principal] = e.object, account
+		if withheld {
+			delete(observed, name) // a request that has set a password waits until that is decided
+		}
 	}
 	for _, account := range next.accounts {
 		next.bindings += account.bindings
+		next.denies = next.denies || account.refusal != nil
 	}
 	if everyone := next.accounts[EveryonePrincipal]; everyone != nil {
 		next.everyone = everyone.rules
@@ -340,6 +362,7 @@ func (d *Directory) publish() {
 		next.named = newRules(all)
 	}
 	d.current.Store(next)
+	d.closeRefused()
 	if d.options.Changed != nil {
 		d.options.Changed() // before who waits for this state goes on
 	}

@@ -13,5 +13,5 @@
 // called from event loops: it answers from memory, never blocks and allocates
 // nothing.
 //
-// Lock order: Directory.mu, held for memory operations, nothing under it.
+// Lock order: Directory.mu and connections.mu, each held for memory operations, nothing under it.
 package auth

@@ -20,12 +20,6 @@ type sha256Spec struct {
 	SamePassword bool `json:"samePassword"`
 }
 
-// DerivedKeysSHA256 are DerivedKeys that also have keys for SCRAM-SHA-256.
-type DerivedKeysSHA256 interface {
-	// CredentialSHA256 is Credential for SCRAM-SHA-256. The arguments are the keys in the spec.
-	CredentialSHA256(uid string, sha512, sha256 *scram.Credential) *scram.Credential
-}
-
 // CredentialSHA256 implements scram.DirectorySHA256.
 func (d *Directory) CredentialSHA256(user string) *scram.Credential {
 	if account := d.Account(user); account != nil {

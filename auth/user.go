@@ -2,8 +2,6 @@ package auth
 
 import (
 	"bytes"
-	"crypto/rand"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +11,7 @@ import (
 
 	"kaas/auth/scram"
 	"kaas/internal/base/limits"
+	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )
 
@@ -392,26 +391,27 @@ func Grantable(resource ResourceType) bool { return resourceSpecs[resource] != "
 func (o Operation) Valid() bool { return operationSpecs[o] != "" }
 
 // SpecOfScram is spec.authentication.scram of a credential.
-func SpecOfScram(c *scram.Credential) map[string]any {
-	text := base64.StdEncoding.EncodeToString
-	return map[string]any{"salt": text(c.Salt), "storedKey": text(c.StoredKey), "serverKey": text(c.ServerKey), "iterations": c.Iterations}
-}
+func SpecOfScram(c *scram.Credential) map[string]any { return keyrecord.Fields(c) }
 
 // NewScramKeys is spec.authentication.scram of a password, for both mechanisms and with a new salt.
 func NewScramKeys(password string) (map[string]any, error) {
-	var salt [24]byte
-	rand.Read(salt[:]) // crypto/rand never fails
-	credential, err := scram.Derive(password, salt[:], scram.MinIterations)
+	record, err := keyrecord.Derive(password)
 	if err != nil {
 		return nil, err
 	}
-	sha256, err := scram.DeriveSHA256(password, salt[:], scram.MinIterations)
-	if err != nil {
-		return nil, err
+	return specOfRecord(record, nil), nil
+}
+
+// specOfRecord is spec.authentication.scram of a record, with ownSHA256 unless that is nil.
+func specOfRecord(record *keyrecord.Record, ownSHA256 *scram.Credential) map[string]any {
+	keys := SpecOfScram(record.Credential())
+	if ownSHA256 != nil {
+		keys[sha256Field] = SpecOfScram(ownSHA256)
+	} else if derived := record.CredentialSHA256(); derived != nil {
+		nested := SpecOfScram(derived)
+		keys[sha256Field], nested["samePassword"] = nested, true
 	}
-	keys, nested := SpecOfScram(credential), SpecOfScram(sha256)
-	keys[sha256Field], nested["samePassword"] = nested, true
-	return keys, nil
+	return keys
 }
 
 // ScramKeysFit says whether spec.authentication.scram is that of a password.

@@ -65,6 +65,8 @@ type Options struct {
 	// CertificateUser names the user of a connection to an SSL listener, on its event loop. An
 	// error closes the connection. nil: every such connection is ANONYMOUS.
 	CertificateUser func(listener string, state *tls.ConnectionState) (user string, err error)
+	// Users, when given, may refuse the principal of a connection, also later.
+	Users *auth.Directory
 	// Quotas nil: nobody is throttled.
 	Quotas *quota.Manager
 	// Throttled, when given, is told about every throttled reply, on any goroutine.
@@ -122,6 +124,8 @@ type Broker struct {
 	authenticates map[string]bool
 	// certificateUser is Options.CertificateUser.
 	certificateUser func(string, *tls.ConnectionState) (string, error)
+	// users is Options.Users.
+	users *auth.Directory
 	// catalog has the topics and partitions that are served. Only the observer changes it.
 	catalog  served.Catalog
 	observer *observer.Observer
@@ -160,6 +164,7 @@ func New(o Options) (*Broker, error) {
 	b.memory = *o.Memory
 	b.schemaOwner, _ = o.TopicCreator.(schemaOwner)
 	b.certificateUser = o.CertificateUser
+	b.users = o.Users
 	b.authenticates = make(map[string]bool)
 	for _, l := range o.Config.Listeners {
 		b.authenticates[l.Name] = l.Authenticates()

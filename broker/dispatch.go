@@ -104,6 +104,7 @@ func (b *Broker) OnOpen(c *netio.Conn) {
 	c.Context = state
 	b.beginLogin(state)
 	if !state.sasl.Pending() {
+		b.admitPrincipal(state)
 		b.enterQuotas(state)
 	}
 }
@@ -122,6 +123,9 @@ func (b *Broker) OnClose(c *netio.Conn, err error) {
 	b.dispatch.readers.forget(state)
 	b.shares.Disconnect(state.ID, &state.shareState)
 	state.sasl.Close()
+	if b.users != nil {
+		b.users.Leave(c)
+	}
 	var failed *codec.FailedError
 	if errors.As(err, &failed) {
 		b.dispatch.failures.Warn(b.Logger, "connection closed because a request failed", "remote", state.RemoteHost, "listener", state.Listener,

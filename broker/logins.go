@@ -30,13 +30,33 @@ func (b *Broker) beginLogin(state *connection) {
 	}
 	user, err := b.certificateUser(c.Listener(), c.TLS())
 	if err != nil {
-		state.sasl = sasl.Rejected() // frames may arrive before the connection has closed
-		b.refused("authentication failed")
-		b.logRejection(state.RemoteHost, state.Listener, "", err)
-		c.Close(err)
+		b.reject(state, err)
 		return
 	}
 	state.Principal = auth.UserPrefix + user
+}
+
+// admitPrincipal lets the directory refuse a connection whose principal is known, now or when an ACL changes.
+func (b *Broker) admitPrincipal(state *connection) {
+	if b.users == nil {
+		return
+	}
+	err := b.users.Admit(state.conn, state.Principal)
+	if state.closed.Load() { // frames that had arrived follow OnClose
+		b.users.Leave(state.conn)
+	}
+	if err != nil {
+		b.reject(state, err)
+	}
+}
+
+// reject closes a connection outside of a SASL exchange. On the connection's event loop.
+func (b *Broker) reject(state *connection, cause error) {
+	state.sasl.Close()
+	state.sasl = sasl.Rejected() // frames may arrive before the connection has closed
+	b.refused("authentication failed")
+	b.logRejection(state.RemoteHost, state.Listener, state.ClientSoftwareName, cause)
+	state.conn.Close(cause)
 }
 
 func (b *Broker) logRejection(remote, listener, software string, cause error) {
@@ -69,6 +89,7 @@ func (b *Broker) loginStep(state *connection, message []byte, now time.Time, rep
 func (b *Broker) authenticated(state *connection) {
 	if principal := state.sasl.Principal(); state.Principal != principal || !state.sasl.Reauthenticated() {
 		state.Principal = principal
+		b.admitPrincipal(state)
 		b.enterQuotas(state)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
+	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/kube/filestore"
@@ -114,8 +115,6 @@ type disturbedScript struct {
 	start func(t *testing.T, store meta.ResourceStore) (state func() string, stop func())
 	steps []func(s scriptStore)
 	want  string
-	// hasty is what may come of it, too, when the step after that write came before it.
-	hasty map[string]string
 }
 
 // scriptStore is how the users of a script write.
@@ -215,7 +214,7 @@ func TestDisturbedWrites(t *testing.T) {
 						continue
 					}
 					state, _ := script.run(t, at+1, disturbance)
-					if state == script.want || strings.HasPrefix(disturbance, "the next step") && state == script.hasty[write] {
+					if state == script.want {
 						continue
 					}
 					t.Errorf("write %d, %s, %s:\n%s\nwant\n%s", at+1, write, disturbance, state, script.want)
@@ -297,22 +296,8 @@ func disturbedTopics() *disturbedScript {
 	}
 }
 
-// keysAre are the rules for keys of passwords in tests: "<password>/<n>", n counts up.
-func keysAre(o *kube.UserOptions) {
-	derived := 0
-	o.Derive = func(password string) (map[string]any, error) {
-		derived++
-		return map[string]any{"keys": fmt.Sprintf("%s/%d", password, derived)}, nil
-	}
-	o.Fits = func(keys map[string]any, password string) bool {
-		text, _ := keys["keys"].(string)
-		have, _, _ := strings.Cut(text, "/")
-		return have == password
-	}
-}
-
-func startDisturbedUsers(store meta.ResourceStore) *kube.UserReconciler {
-	o := kube.UserOptions{Store: store, Logger: slog.New(slog.DiscardHandler),
+func startDisturbedUsers(store meta.ResourceStore, keys *kube.SecretKeys) *kube.UserReconciler {
+	o := kube.UserOptions{Store: store, Keys: keys, Logger: slog.New(slog.DiscardHandler),
 		Check: func(user *meta.KafkaUser) error {
 			if user.Spec.Quotas["bad"] != nil {
 				return errors.New("spec.quotas is bad")
@@ -320,7 +305,6 @@ func startDisturbedUsers(store meta.ResourceStore) *kube.UserReconciler {
 			return nil
 		},
 		CheckOverride: func(*meta.KafkaUser) error { return nil }}
-	keysAre(&o)
 	return kube.StartUsers(o)
 }
 
@@ -337,10 +321,12 @@ func scramUser(name string, password map[string]any) *meta.KafkaUser {
 func disturbedUsers() *disturbedScript {
 	reference := map[string]any{"valueFrom": map[string]any{"secretKeyRef": map[string]any{"name": "shared", "key": "key"}}}
 	password := func(s scriptStore, text string) { s.file("secret.yaml", secretManifest("shared", text)) }
+	var keys *kube.SecretKeys // of the run under way
 	return &disturbedScript{
 		name: "users",
 		start: func(t *testing.T, store meta.ResourceStore) (func() string, func()) {
-			r := startDisturbedUsers(store)
+			keys = kube.NewSecretKeys(store, slog.New(slog.DiscardHandler))
+			r := startDisturbedUsers(store, keys)
 			return func() string {
 				object, err := store.Get(context.Background(), meta.KindUser, "u")
 				if err != nil {
@@ -348,10 +334,9 @@ func disturbedUsers() *disturbedScript {
 					return ""
 				}
 				u := object.(*meta.KafkaUser)
-				keys, _, _ := strings.Cut(keysOf(u), "/")
-				check, _ := u.Status.PasswordCheck["keys"].(string)
-				check, _, _ = strings.Cut(check, "/")
-				return describe(t, store, meta.KindUser) + fmt.Sprintf("\nkeys of %s, check of %s in %s", keys, check, u.Status.Secret)
+				record, _ := keyrecord.FromStatus(u.Status.PasswordCheck)
+				return describe(t, store, meta.KindUser) + fmt.Sprintf("\nrotated %v, second %v in %s",
+					accepts(u, "rotated"), record != nil && record.Credential().Matches("second"), u.Status.Secret)
 			}, r.Close
 		},
 		steps: []func(scriptStore){
@@ -361,13 +346,13 @@ func disturbedUsers() *disturbedScript {
 			func(s scriptStore) { s.patch(meta.KindUser, "u", `{"spec":{"quotas":{"bad":null}}}`) },
 			func(s scriptStore) { password(s, "second") },
 			func(s scriptStore) {
-				s.patch(meta.KindUser, "u", `{"spec":{"authentication":{"scram":{"keys":"rotated/0"}}}}`)
+				user, err := s.Get(context.Background(), meta.KindUser, "u")
+				testutil.Must(s.t, err)
+				s.patch(meta.KindUser, "u", requestPatch(s.t, keys.Record(user.Meta().UID), "rotated"))
 			},
 			func(s scriptStore) { s.create(newUser("v")) },
 		},
-		want: "KafkaUser u: Reconciled\nKafkaUser v: Reconciled\nkeys of rotated, check of second in shared",
-		// The Secret's password was not given yet when the request came: it comes later.
-		hasty: map[string]string{"update of KafkaUser u": "KafkaUser u: Reconciled\nKafkaUser v: Reconciled\nkeys of second, check of second in shared"},
+		want: "KafkaUser u: Reconciled\nKafkaUser v: Reconciled\nrotated true, second true in shared",
 	}
 }
 
@@ -385,7 +370,7 @@ func disturbedGeneratedPassword() *disturbedScript {
 	return &disturbedScript{
 		name: "generated password",
 		start: func(t *testing.T, store meta.ResourceStore) (func() string, func()) {
-			r := startDisturbedUsers(store)
+			r := startDisturbedUsers(store, nil)
 			return func() string {
 				state := describe(t, store, meta.KindUser, meta.KindSecret)
 				now := password(store)
@@ -393,7 +378,7 @@ func disturbedGeneratedPassword() *disturbedScript {
 				if err != nil || now == "" {
 					return state + "\nno password"
 				}
-				if keys, _, _ := strings.Cut(keysOf(object.(*meta.KafkaUser)), "/"); keys != now {
+				if !accepts(object.(*meta.KafkaUser), now) {
 					state += "\nkeys of another password than the Secret's"
 				}
 				if former == "" || former == now {

@@ -80,11 +80,11 @@ func TestShortPasswordReference(t *testing.T) {
 	h.file("a.yaml", userManifest("a", "{authentication: {type: scram-sha-512, password: {name: shared, key: key}}}"))
 	h.await("a", "waiting", is("SecretNotFound"))
 	h.file("s.yaml", secretManifest("shared", "first"))
-	if user := h.await("a", "ready", is("Reconciled")); !strings.HasPrefix(keysOf(user), "first/") {
+	if user := h.await("a", "ready", is("Reconciled")); !accepts(user, "first") {
 		t.Errorf("%+v", user)
 	}
 	h.file("b.yaml", userManifest("b", "{authentication: {type: scram-sha-512}, authorizaton: {}}"))
-	if user := h.await("b", "refused", is("UnresolvedField")); keysOf(user) != "" {
+	if user := h.await("b", "refused", is("UnresolvedField")); hasKeys(user) {
 		t.Errorf("%+v", user)
 	}
 }

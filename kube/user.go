@@ -8,7 +8,6 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -33,20 +32,17 @@ type UserOptions struct {
 	CheckHosts func(*meta.KafkaUser) (malformed bool, problem error)
 	// FirstList, if set, gets the resources that exist at the start, before any check.
 	FirstList func([]meta.Object)
-	// Derive makes keys of a password, as spec.authentication.scram has them, with a
-	// new salt.
-	Derive func(password string) (map[string]any, error)
-	// Fits says whether keys are those of a password.
-	Fits func(keys map[string]any, password string) bool
-	// AddSHA256 derives keys again that fit their password but lack those for SCRAM-SHA-256.
-	AddSHA256 bool
+	// CheckEnforced, if set, says why the broker cannot enforce the ACLs of an accepted spec.
+	CheckEnforced func(*meta.KafkaUser) error
+	// Keys gets the keys of the users' passwords. It may be nil.
+	Keys *SecretKeys
 	// Passwords, if set, takes over the Secrets and the keys. The reconciler then writes nothing
-	// but status, and uses neither Derive nor Fits.
+	// but status, and does not use Keys.
 	Passwords UserPasswords
 }
 
 // UserReconciler gives users the keys of their password and says in status what is
-// in force. It does not decide who gets in: that is read from spec.
+// in force. It does not decide who gets in: auth.Directory does.
 //
 // A password comes from the Secret that spec.authentication.password names, else
 // from one that is generated. The keys follow an edit of the Secret; keys that were
@@ -66,13 +62,6 @@ type UserReconciler struct {
 	secrets map[string]*meta.Secret
 	// bySecret maps the name of a Secret to the users whose password is, or would be, in it.
 	bySecret map[string][]string
-	// settled holds what was looked at last and stands in status, so that a password is
-	// not tried again for a change that has nothing to do with it.
-	settled map[string]settledUser
-	// taken is, by the uid of a user, the password that it was given last. Status has a
-	// check of it, but only once that could be written: an edit in between makes it a
-	// conflict, and keys that this edit sets must not be taken for older ones.
-	taken map[string]takenPassword
 	// doomed are the Secrets that go with their user, by uid. They are not among secrets
 	// any more, though the watch may show them still and the deletion fail at first.
 	doomed map[string]*meta.Secret
@@ -83,21 +72,16 @@ type UserReconciler struct {
 	retry  map[string]bool // resource names whose write failed
 }
 
-type takenPassword struct{ secret, password string }
-
-type settledUser struct {
-	generation    int64
-	secretVersion string
-	message       string // of the condition Ready, should nothing else be wrong
-}
-
 // StartUsers begins to reconcile and does not wait for it: checking passwords is
 // slow by design.
 func StartUsers(o UserOptions) *UserReconciler {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	r := &UserReconciler{options: o, taken: map[string]takenPassword{}, doomed: map[string]*meta.Secret{}}
+	if o.Keys == nil {
+		o.Keys = NewSecretKeys(o.Store, o.Logger)
+	}
+	r := &UserReconciler{options: o, doomed: map[string]*meta.Secret{}}
 	watched := []meta.Kind{meta.KindSecret, meta.KindUser}
 	maxBatch := 1 // a run of slow password checks must not hold up the other kind, or Close
 	if o.Passwords != nil {
@@ -132,14 +116,14 @@ func (r *UserReconciler) sync(ctx context.Context, objects []meta.Object) {
 	}
 	r.users, r.byName, r.secrets = map[string]*meta.KafkaUser{}, map[string][]string{}, map[string]*meta.Secret{}
 	r.bySecret = map[string][]string{}
-	r.settled, r.retry, r.unseen = map[string]settledUser{}, map[string]bool{}, map[string][]string{}
+	r.retry, r.unseen = map[string]bool{}, map[string][]string{}
 	uids := map[meta.Kind]map[string]bool{meta.KindSecret: {}, meta.KindUser: {}}
 	for _, object := range objects {
 		r.note(meta.Event{Type: meta.Added, Object: object})
 		uids[object.ResourceKind()][object.Meta().UID] = true
 	}
 	maps.DeleteFunc(r.doomed, func(uid string, _ *meta.Secret) bool { return !uids[meta.KindSecret][uid] })
-	maps.DeleteFunc(r.taken, func(uid string, _ takenPassword) bool { return !uids[meta.KindUser][uid] })
+	r.options.Keys.retain(uids[meta.KindUser])
 	if r.options.Passwords != nil {
 		r.options.Passwords.Retain(uids[meta.KindUser])
 		r.flushTask.Trigger()
@@ -188,6 +172,7 @@ func (r *UserReconciler) note(event meta.Event) []string {
 		switch {
 		case event.Type == meta.Deleted:
 			delete(r.doomed, uid)
+			r.options.Keys.signal() // see Expected
 			if now := r.secrets[name]; now != nil && now.Metadata.UID == uid {
 				delete(r.secrets, name)
 			}
@@ -211,9 +196,8 @@ func (r *UserReconciler) note(event meta.Event) []string {
 		}
 		if event.Type == meta.Deleted {
 			delete(r.users, name)
-			delete(r.settled, name)
 			delete(r.unseen, name)
-			delete(r.taken, object.Metadata.UID)
+			r.options.Keys.forget(object.Metadata.UID)
 			if r.options.Passwords != nil {
 				r.options.Passwords.Forget(object.Metadata.UID)
 				r.flushTask.Trigger()
@@ -308,7 +292,11 @@ func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 	if r.options.Passwords != nil {
 		status.PasswordCheck = nil // a status copied from standalone may have one
 	}
-	if because := r.checkSpec(user); because != nil {
+	because := r.checkSpec(user)
+	if because != nil || !hasPassword(user) {
+		r.followFormerSecret(user, &status)
+	}
+	if because != nil {
 		status.Conditions = ready("False", because.reason, because.message)
 		r.write(ctx, user, status)
 		return
@@ -329,6 +317,7 @@ func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 		status.Conditions = ready("False", "InvalidQuotaOverride", err.Error())
 	}
 	r.reportHosts(user, &status)
+	r.reportUnenforced(user, &status)
 	r.write(ctx, user, status)
 }
 
@@ -378,6 +367,24 @@ func (r *UserReconciler) reportHosts(user *meta.KafkaUser, status *meta.KafkaUse
 	}
 }
 
+// reportUnenforced comes last, because its cause keeps the user out whatever else is wrong. A
+// malformed subnet stays the reason, since auth.StoredHosts depends on that.
+func (r *UserReconciler) reportUnenforced(user *meta.KafkaUser, status *meta.KafkaUserStatus) {
+	if r.options.CheckEnforced == nil {
+		return
+	}
+	problem := r.options.CheckEnforced(user)
+	if problem == nil {
+		return
+	}
+	condition := &status.Conditions[0]
+	condition.Status = "False"
+	condition.Message = strings.TrimSuffix(problem.Error()+"; "+condition.Message, "; ")
+	if condition.Reason != "InvalidACLHost" {
+		condition.Reason = "NoAuthorizer"
+	}
+}
+
 // failed: what the store refused for the moment is tried again. So is what was not found:
 // most likely its deletion is on its way through the watch, but a file that was put back
 // in time was never gone.
@@ -386,78 +393,9 @@ func (r *UserReconciler) failed(ctx context.Context, resource string, err error)
 		return
 	}
 	r.retry[resource] = true
-	delete(r.settled, resource)
 	if !errors.Is(err, meta.ErrConflict) && !errors.Is(err, meta.ErrNotFound) {
 		r.options.Logger.Warn("cannot reconcile a user; retrying", "resource", resource, "error", err)
 	}
-}
-
-// reconcilePassword gives the user the keys of its password. It returns the user as
-// it is stored then.
-func (r *UserReconciler) reconcilePassword(ctx context.Context, user *meta.KafkaUser, status *meta.KafkaUserStatus) (*meta.KafkaUser, error) {
-	if r.options.Passwords != nil {
-		return user, r.delegatePassword(ctx, user, status)
-	}
-	name, key, explicit := PasswordSecret(user)
-	secret := r.secrets[name]
-	keys, hasKeys := user.Spec.Authentication["scram"].(map[string]any)
-	switch {
-	case secret != nil:
-	case explicit:
-		return user, &refusal{"SecretNotFound", fmt.Sprintf("there is no Secret %s, which spec.authentication.password names", name)}
-	case hasKeys:
-		return user, nil // set by an admin request, or by hand
-	default:
-		var err error
-		if secret, err = r.generate(ctx, user); err != nil {
-			return user, err
-		}
-	}
-	now := settledUser{generation: user.Metadata.Generation, secretVersion: secret.Metadata.ResourceVersion}
-	before := r.settled[user.Metadata.Name]
-	if hasKeys && status.PasswordCheck != nil && before.generation == now.generation && before.secretVersion == now.secretVersion {
-		status.Conditions = ready("True", "Reconciled", before.message)
-		return user, nil
-	}
-	password, ok := secret.Value(key)
-	if !ok || password == "" {
-		return user, &refusal{"InvalidSecret", fmt.Sprintf("Secret %s has no value under %s", name, key)}
-	}
-	taken := takenPassword{name, password}
-	checked := status.PasswordCheck != nil && status.Secret == name && r.options.Fits(status.PasswordCheck, password)
-	unedited := checked || r.taken[user.Metadata.UID] == taken
-	generated := secret.Metadata.Annotations[meta.UserAnnotation] == user.Metadata.Name
-	fits := hasKeys && r.options.Fits(keys, password)
-	keep := fits || hasKeys && (unedited || status.PasswordCheck == nil && generated)
-	if keep && !fits {
-		now.message = fmt.Sprintf("the password was set by an admin request; Secret %s still holds another one, which is no longer valid", name)
-		status.Conditions = ready("True", "Reconciled", now.message)
-	}
-	if !keep || fits && r.options.AddSHA256 && keys["sha256"] == nil {
-		derived, err := r.options.Derive(password)
-		if err != nil {
-			return user, &refusal{"InvalidSecret", err.Error()}
-		}
-		changed := user.Clone().(*meta.KafkaUser)
-		changed.Spec.Authentication["scram"] = derived
-		stored, err := meta.UpdateUserKeys(ctx, r.options.Store, changed)
-		if err != nil {
-			return user, err
-		}
-		user = r.written(user, stored)
-		now.generation = user.Metadata.Generation
-	}
-	r.taken[user.Metadata.UID] = taken
-	if !checked {
-		check, err := r.options.Derive(password)
-		if err != nil {
-			return user, &refusal{"InvalidSecret", err.Error()}
-		}
-		delete(check, "sha256") // one set of keys shows an edit
-		status.Secret, status.PasswordCheck = name, check
-	}
-	r.settled[user.Metadata.Name] = now
-	return user, nil
 }
 
 // generate makes a Secret with a new password. One that exists is never touched.
@@ -483,7 +421,7 @@ func (r *UserReconciler) write(ctx context.Context, user *meta.KafkaUser, status
 	status.Conditions = kinds.StampConditions(r.options.Clock(), user.Metadata.Generation, user.Status.Conditions, status.Conditions)
 	status.ObservedGeneration = user.Metadata.Generation
 	if status.Secret == user.Status.Secret && status.ObservedGeneration == user.Status.ObservedGeneration &&
-		reflect.DeepEqual(status.PasswordCheck, user.Status.PasswordCheck) && slices.EqualFunc(status.Conditions, user.Status.Conditions, kinds.SameCondition) {
+		sameJSON(status.PasswordCheck, user.Status.PasswordCheck) && slices.EqualFunc(status.Conditions, user.Status.Conditions, kinds.SameCondition) {
 		return
 	}
 	next := user.Clone().(*meta.KafkaUser)

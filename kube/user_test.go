@@ -3,6 +3,7 @@ package kube_test
 import (
 	"context"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"os"
@@ -11,20 +12,22 @@ import (
 	"testing"
 	"time"
 
+	"kaas/auth"
+	"kaas/auth/scram"
+	"kaas/internal/security/keyrecord"
+	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/kube/filestore"
 	"kaas/meta"
 )
 
-// userHarness is a file store with a reconciler of users. Keys of a password are
-// {"keys": "<password>/<n>"} here, n counts up.
+// userHarness is a file store with a reconciler of users.
 type userHarness struct {
-	t       *testing.T
-	store   *filestore.Store
-	dir     string
-	derived int // owned by the reconciler
-	events  <-chan meta.Event
-	user    map[string]*meta.KafkaUser
+	t      *testing.T
+	store  *filestore.Store
+	dir    string
+	events <-chan meta.Event
+	user   map[string]*meta.KafkaUser
 }
 
 func newUserHarness(t *testing.T) *userHarness {
@@ -61,15 +64,7 @@ func userHarnessIn(t *testing.T, dir string) *userHarness {
 			}
 			return nil
 		},
-		Derive: func(password string) (map[string]any, error) {
-			h.derived++
-			return map[string]any{"keys": fmt.Sprintf("%s/%d", password, h.derived)}, nil
-		},
-		Fits: func(keys map[string]any, password string) bool {
-			text, _ := keys["keys"].(string)
-			have, _, _ := strings.Cut(text, "/")
-			return have == password
-		}})
+	})
 	t.Cleanup(r.Close)
 	return h
 }
@@ -106,9 +101,44 @@ func (h *userHarness) await(resource, what string, condition func(*meta.KafkaUse
 	}
 }
 
-func keysOf(user *meta.KafkaUser) string {
-	keys, _ := user.Spec.Authentication["scram"].(map[string]any)
-	text, _ := keys["keys"].(string)
+// accepts reports whether the keys that count of a stored user are those of a password.
+func accepts(user *meta.KafkaUser, password string) bool {
+	record, _ := keyrecord.FromStatus(user.Status.PasswordCheck)
+	spec, err := auth.ParseSpecKeys(user)
+	credential, _ := record.Choose(spec)
+	return err == nil && credential != nil && credential.Matches(password)
+}
+
+func hasKeys(user *meta.KafkaUser) bool {
+	return user.Spec.Authentication["scram"] != nil || user.Status.PasswordCheck != nil
+}
+
+// requestPatch is the change of AlterUserScramCredentials while a record is in force.
+func requestPatch(t *testing.T, record *keyrecord.Record, password string) string {
+	credential, err := scram.Derive(password, []byte("salt"), scram.MinIterations)
+	testutil.Must(t, err)
+	keys, err := json.Marshal(auth.SpecOfScram(credential))
+	testutil.Must(t, err)
+	mark := ""
+	if record != nil {
+		mark = record.Mark(credential)
+	}
+	return fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}},"spec":{"authentication":{"scram":%s}}}`,
+		keyrecord.RequestAnnotation, mark, keys)
+}
+
+func (h *userHarness) request(user *meta.KafkaUser, password string) {
+	h.t.Helper()
+	record, _ := keyrecord.FromStatus(user.Status.PasswordCheck)
+	_, err := h.store.Patch(h.t.Context(), meta.KindUser, user.Metadata.Name, []byte(requestPatch(h.t, record, password)))
+	testutil.Must(h.t, err)
+}
+
+func (h *userHarness) password(secret string) string {
+	h.t.Helper()
+	object, err := h.store.Get(h.t.Context(), meta.KindSecret, secret)
+	testutil.Must(h.t, err)
+	text, _ := object.(*meta.Secret).Value("password")
 	return text
 }
 
@@ -140,7 +170,7 @@ func TestUserConditions(t *testing.T) {
 	h.await("a", "InvalidSpec", is("InvalidSpec"))
 	h.file("a.yaml", userManifest("a", `{}`))
 	a := h.await("a", "Reconciled", is("Reconciled"))
-	if keysOf(a) != "" || a.Status.Secret != "" {
+	if hasKeys(a) || a.Status.Secret != "" {
 		t.Error("a user without authentication got a password")
 	}
 	h.file("b.yaml", userManifest("b", `{userName: a}`))
@@ -161,7 +191,7 @@ func TestUserConditions(t *testing.T) {
 		return strings.Replace(userManifest("e", `{authentication: {type: scram-sha-512}}`), "{name: e}", "{name: e, annotations: {"+meta.QuotaOverrideAnnotation+": "+value+"}}", 1)
 	}
 	h.file("e.yaml", annotated("bad"))
-	if e := h.await("e", "InvalidQuotaOverride", is("InvalidQuotaOverride")); keysOf(e) == "" {
+	if e := h.await("e", "InvalidQuotaOverride", is("InvalidQuotaOverride")); !hasKeys(e) {
 		t.Error("a user with a bad override got no password")
 	}
 	h.file("e.yaml", annotated("good"))
@@ -176,24 +206,25 @@ func TestPasswordFromASecret(t *testing.T) {
 	h.file("secret.yaml", secretManifest("shared", "first"))
 	h.file("u.yaml", "# mine\n"+userManifest("u", byReference))
 	u := h.await("u", "with keys", func(u *meta.KafkaUser) bool { return reason(u) == "Reconciled" && u.Status.PasswordCheck != nil })
-	if !strings.HasPrefix(keysOf(u), "first/") || u.Status.Secret != "shared" {
+	if !accepts(u, "first") || u.Spec.Authentication["scram"] != nil || u.Status.Secret != "shared" {
 		t.Errorf("%+v", u)
 	}
 	// Keys that an admin request sets stay, whatever else is edited.
-	if _, err := h.store.Patch(t.Context(), meta.KindUser, "u", []byte(`{"spec":{"authentication":{"scram":{"keys":"rotated/0"}},"quotas":{"x":1}}}`)); err != nil {
+	h.request(u, "rotated")
+	if _, err := h.store.Patch(t.Context(), meta.KindUser, "u", []byte(`{"spec":{"quotas":{"x":1}}}`)); err != nil {
 		t.Fatal(err)
 	}
 	u = h.await("u", "reconciled after the rotation", func(u *meta.KafkaUser) bool { return reason(u) == "Reconciled" && u.Spec.Quotas["x"] != nil })
-	if keysOf(u) != "rotated/0" {
-		t.Errorf("keys %q", keysOf(u))
+	if !accepts(u, "rotated") {
+		t.Errorf("%+v", u)
 	}
 	h.file("secret.yaml", secretManifest("shared", "second"))
-	h.await("u", "with the keys of the edited Secret", func(u *meta.KafkaUser) bool { return strings.HasPrefix(keysOf(u), "second/") })
+	h.await("u", "with the keys of the edited Secret", func(u *meta.KafkaUser) bool { return accepts(u, "second") })
 	if err := os.Remove(filepath.Join(h.dir, "secret.yaml")); err != nil {
 		t.Fatal(err)
 	}
 	u = h.await("u", "SecretNotFound", is("SecretNotFound"))
-	if !strings.HasPrefix(keysOf(u), "second/") {
+	if !accepts(u, "second") {
 		t.Error("the keys went with the Secret")
 	}
 	text, err := os.ReadFile(filepath.Join(h.dir, "u.yaml"))
@@ -217,8 +248,8 @@ func TestGeneratedPassword(t *testing.T) {
 	}
 	password, _ := object.(*meta.Secret).Value("password")
 	jaas, _ := object.(*meta.Secret).Value("sasl.jaas.config")
-	if len(password) < 40 || !strings.HasPrefix(keysOf(u), password+"/") || !strings.Contains(jaas, `username="CN=\"u\"" password="`+password) {
-		t.Errorf("%q %q %q", password, keysOf(u), jaas)
+	if len(password) < 40 || !accepts(u, password) || !strings.Contains(jaas, `username="CN=\"u\"" password="`+password) {
+		t.Errorf("%q %+v %q", password, u, jaas)
 	}
 	path := filepath.Join(h.dir, "secret-u.yaml")
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
@@ -229,9 +260,7 @@ func TestGeneratedPassword(t *testing.T) {
 		t.Fatal(err)
 	}
 	// After a password from elsewhere the Secret is one that does not log in, which is said, and said on.
-	if _, err := h.store.Patch(t.Context(), meta.KindUser, "u", []byte(`{"spec":{"authentication":{"scram":{"keys":"other/x"}}}}`)); err != nil {
-		t.Fatal(err)
-	}
+	h.request(u, "other")
 	const stale = "the password was set by an admin request; Secret u still holds another one, which is no longer valid"
 	saysStale := func(u *meta.KafkaUser) bool {
 		ready := meta.FindCondition(u.Status.Conditions, meta.ConditionReady)
@@ -251,12 +280,12 @@ func TestGeneratedPassword(t *testing.T) {
 	})
 	override("null")
 	h.await("u", "with a Secret that does not fit", saysStale)
-	// Keys that are taken out come back from the same password.
+	// Without those keys, the Secret's password is in force again.
 	if _, err := h.store.Patch(t.Context(), meta.KindUser, "u", []byte(`{"spec":{"authentication":{"scram":null}}}`)); err != nil {
 		t.Fatal(err)
 	}
 	h.await("u", "with keys again", func(now *meta.KafkaUser) bool {
-		return keysOf(now) != "" && keysOf(now) != keysOf(u) && strings.HasPrefix(keysOf(now), password)
+		return accepts(now, password)
 	})
 	if after, err := os.ReadFile(path); err != nil || string(after) != string(before) {
 		t.Error("the Secret was written again", err)
@@ -310,6 +339,7 @@ func TestPasswordOfAUserRemovedMeanwhile(t *testing.T) {
 	h.file("mine.yaml", secretManifest("mine", "pw"))
 	h.file("last.yaml", userManifest("last", `{}`))
 	h.await("last", "Reconciled", is("Reconciled"))
+	first := h.password("gone")
 	dir := killed(t, h.store, h.dir)
 	if err := os.Remove(filepath.Join(dir, "gone.yaml")); err != nil {
 		t.Fatal(err)
@@ -343,9 +373,7 @@ func TestPasswordOfAUserRemovedMeanwhile(t *testing.T) {
 		t.Error("a Secret of nobody was deleted:", err)
 	}
 	again.file("gone.yaml", userManifest("gone", `{authentication: {type: scram-sha-512}}`))
-	first, second := keysOf(h.user["gone"]), ""
-	again.await("gone", "with keys", func(u *meta.KafkaUser) bool { second = keysOf(u); return second != "" })
-	if password, _, _ := strings.Cut(first, "/"); strings.HasPrefix(second, password) {
-		t.Errorf("the next user has the password of the last: %s, %s", first, second)
+	if next := again.await("gone", "with keys", hasKeys); accepts(next, first) || !accepts(next, again.password("gone")) {
+		t.Errorf("the next user has not a password of its own: %+v", next)
 	}
 }

@@ -37,6 +37,8 @@ type Mechanisms struct {
 	PlainUsers *PlainUsers
 	// Bearer must be set for OAUTHBEARER.
 	Bearer *Bearer
+	// Refusal, if set, says why a principal may not log in although it has proved who it is.
+	Refusal func(principal string) error
 	// Memory counts the logins in progress, and Logger gets their panics. Both may be nil.
 	Memory *budget.Share
 	Logger *slog.Logger

@@ -129,6 +129,7 @@ func (s *Session) judge() func(outcome, time.Time) *verdict {
 		maxReauth = s.mechanisms.MaxReauth
 	}
 	message := failureMessage(mechanism)
+	refusal := s.mechanisms.Refusal
 	if _, challenged := s.exchange.(refusedToken); challenged {
 		message = invalidToken
 	}
@@ -139,6 +140,11 @@ func (s *Session) judge() func(outcome, time.Time) *verdict {
 		}
 		if o.err != nil {
 			return &verdict{Result: Result{Err: o.err, Message: message}}
+		}
+		if o.user != "" && refusal != nil {
+			if err := refusal(principal); err != nil {
+				return &verdict{Result: Result{Err: err, Message: "Authentication failed: " + err.Error()}}
+			}
 		}
 		v := &verdict{Result: Result{Answer: o.answer, Done: o.user != ""}, principal: principal, next: o.next}
 		if refused, ok := o.next.(refusedToken); ok {

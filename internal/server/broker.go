@@ -82,6 +82,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		Store: s.store, Images: s.images, Pool: s.admin.Pool(), DataPool: dataPool, Memory: &s.memory,
 		Resources: s.resources, TopicCreator: topicCreator, Trash: s.trash, VetRemoval: s.vetRemoval,
 		MirroredChanged: s.mirror.Wake,
+		Users:           s.users,
 		Authorizer:      authorizer, Sasl: s.saslMechanisms(), CertificateUser: s.tlsPrincipal, Quotas: s.quotas, Throttled: newThrottleMetrics(s.registry),
 	})
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"path"
 	"path/filepath"
 
+	"kaas/auth"
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/vfs"
-	"kaas/internal/security/keyrecord"
 	"kaas/logstore/layout"
 	"kaas/meta"
 )
@@ -50,7 +50,7 @@ func (m *missingSaver) save(kind meta.Kind, missing []meta.Object) {
 		if kind != meta.KindUser || len(keys) == 0 {
 			continue
 		}
-		if err := keyrecord.Embed(keys, objects); err != nil {
+		if err := auth.EmbedKeys(keys, objects); err != nil {
 			m.logger.Warn("cannot use the saved SCRAM keys; manifests of lost users may lack them", "error", err)
 		}
 	}

@@ -88,6 +88,7 @@ func (s *Server) mechanismsOf(l *logins, listener string) (m *sasl.Mechanisms, e
 	m = &sasl.Mechanisms{Enabled: settings.List("sasl.enabled.mechanisms"), Directory: s.users, Secret: l.secret,
 		MaxReauthOf: map[string]time.Duration{}, OfListener: l.ofListener, Listener: listener}
 	m.Memory, m.Logger = s.memory.Connections, s.logger
+	m.Refusal = s.users.Refusal
 	for _, mechanism := range m.Enabled {
 		own := settings.ForMechanism(mechanism)
 		m.MaxReauthOf[mechanism] = millis.Duration(own.Int("connections.max.reauth.ms"))

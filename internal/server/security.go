@@ -7,6 +7,7 @@ import (
 	"kaas/auth/sasl"
 	"kaas/auth/scram"
 	"kaas/internal/security/oauth"
+	"kaas/kube"
 )
 
 // startUsers loads the directory in which logins, ACLs and quotas are looked up.
@@ -14,6 +15,11 @@ func (s *Server) startUsers(ctx context.Context) (err error) {
 	s.users = auth.EmptyDirectory()
 	options := auth.DirectoryOptions{Store: s.resources, Logger: s.logger, IndexResources: s.config.AllowEveryoneIfNoACLFound}
 	options.Changed = s.quotas.Refresh
+	options.NoAuthorizer = !s.config.EnforcesACLs()
+	if s.reconcilers != nil {
+		s.reconcilers.Keys = kube.NewSecretKeys(s.resources, s.logger)
+		options.Keys = s.reconcilers.Keys
+	}
 	if s.users, err = s.mode.openUsers(ctx, options); err != nil {
 		return err
 	}

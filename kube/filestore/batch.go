@@ -39,7 +39,6 @@ type fileWrite struct {
 	text     string                                    // creation
 	version  string                                    // change, status: the resourceVersion that must be current; "" is any
 	patchFor func(meta.Object) (map[string]any, error) // change
-	derived  bool                                      // change: of a user's keys, which are kept even when its file is read-only
 	status   json.RawMessage                           // status; change: nil keeps the status
 	uid      string                                    // deletion
 	cause    error                                     // failed
@@ -226,7 +225,7 @@ func (s *Store) finish(pending []*fileWrite, changes []*fileChange) {
 			continue
 		}
 		if write.op == writeChange {
-			s.noteKeys(change)
+			s.places[write.key].keys = nil // see keysChange
 		}
 		write.result = s.announce(change)
 	}

@@ -127,14 +127,14 @@ func (s *Store) rememberReadOnly(key resourceKey) {
 	}
 }
 
-// judgeRefusal handles a write to a file that turned out to be read-only. What the
-// reconcilers derive goes on into the journal alone; any other write gets readOnlyError.
+// judgeRefusal handles a write to a file that turned out to be read-only. A status
+// goes on into the journal alone; any other write gets readOnlyError.
 // +checklocks:s.writeMu
 func (s *Store) judgeRefusal(write *fileWrite, change *fileChange) error {
 	if file := s.files[change.path]; file != nil {
 		file.readOnly = change.err
 	}
-	if write.op != writeStatus && !write.derived {
+	if write.op != writeStatus {
 		return readOnlyError(write.key, change.path, change.err)
 	}
 	change.path, change.err = "", nil

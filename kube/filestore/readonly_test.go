@@ -184,6 +184,16 @@ func withKeys(user *meta.KafkaUser, salt string) *meta.KafkaUser {
 	return user
 }
 
+// journalKeys stores keys for a read-only user as v0.6.0 did. They count after a restart.
+func journalKeys(s *Store) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	key := resourceKey{meta.KindUser, "u"}
+	s.places[key].keys = &userKeys{Scram: []byte(`{"iterations":4096,"salt":"derived"}`), Replaces: hashText([]byte("null"))}
+	s.remember(s.current(key), false)
+	s.flushJournal()
+}
+
 func TestReadOnlyUserKeepsDerivedKeys(t *testing.T) {
 	t.Parallel()
 	onReadOnlyVolumes(t, func(t *testing.T, v readOnlyVolume, _ string, restart func() *Store) {
@@ -195,9 +205,8 @@ func TestReadOnlyUserKeepsDerivedKeys(t *testing.T) {
 				t.Errorf("%s: %s in generation %d", when, scramOf(user), user.Metadata.Generation)
 			}
 		}
-		_, err := meta.UpdateUserKeys(t.Context(), s, withKeys(userOf(t, s), "derived"))
-		testutil.Must(t, err)
-		_, err = s.Update(t.Context(), withKeys(userOf(t, s), "admin"))
+		journalKeys(s)
+		_, err := s.Update(t.Context(), withKeys(userOf(t, s), "admin"))
 		wantError(t, err, meta.ErrInvalid)
 		const derived = `{"iterations":4096,"salt":"derived"}`
 		s = restart()
@@ -220,9 +229,10 @@ func TestFileThatBecomesWritableGetsKeysAndStatus(t *testing.T) {
 	s := restart()
 	giveIDs(t, s)
 	id := mustTopic(t, s, "a").Status.TopicID
-	_, err := s.UpdateUserKeys(t.Context(), withKeys(userOf(t, s), "derived"))
-	testutil.Must(t, errors.Join(err, os.Chmod(filepath.Join(dir, "u.yaml"), 0o644), os.Chmod(filepath.Join(dir, "a.yaml"), 0o644)))
-	_, err = s.Update(t.Context(), withKeys(userOf(t, s), "admin"))
+	journalKeys(s)
+	s = restart()
+	testutil.Must(t, errors.Join(os.Chmod(filepath.Join(dir, "u.yaml"), 0o644), os.Chmod(filepath.Join(dir, "a.yaml"), 0o644)))
+	_, err := s.Update(t.Context(), withKeys(userOf(t, s), "admin"))
 	testutil.Must(t, err)
 	s = restart()
 	if keys := string(scramOf(userOf(t, s))); keys != `{"iterations":4096,"salt":"admin"}` {

@@ -430,9 +430,6 @@ func (s *Store) prepareChange(w *fileWrite) (*fileChange, meta.Object, error) {
 		return nil, current.Clone(), err
 	}
 	place := s.places[w.key]
-	if w.derived && s.files[place.path].readOnly != nil {
-		return &fileChange{event: meta.Modified, object: next}, nil, nil
-	}
 	var changes []blockChange
 	if place.keys != nil {
 		changes = keysChange(current)

@@ -3,36 +3,20 @@
 package filestore
 
 import (
-	"context"
 	"encoding/json"
 	"maps"
 
 	"kaas/meta"
 )
 
-// The reconciler writes the SCRAM keys of a user's password into its spec. When the file is
-// read-only they are kept in the journal and laid over what the file says.
+// Up to v0.6.0, the reconciler wrote the SCRAM keys of a user's password into its spec, and for a
+// read-only file into the journal. Those are laid over the file, whose own keys they have replaced.
 
 // userKeys is spec.authentication.scram of a user whose file does not have it.
 type userKeys struct {
 	Scram json.RawMessage `json:"scram"`
 	// Replaces is a hash of the file's own keys. When those change, they count instead.
 	Replaces string `json:"replaces"`
-}
-
-var _ meta.UserKeyStore = (*Store)(nil)
-
-// UpdateUserKeys implements meta.UserKeyStore.
-func (s *Store) UpdateUserKeys(ctx context.Context, user *meta.KafkaUser) (meta.Object, error) {
-	patch := func(current meta.Object) (map[string]any, error) {
-		want, err := objectTree(user)
-		if err != nil {
-			return nil, err
-		}
-		keys := treeAt(want, "spec", "authentication")["scram"]
-		return map[string]any{"spec": map[string]any{"authentication": map[string]any{"scram": keys}}}, nil
-	}
-	return s.one(ctx, &fileWrite{key: keyOf(user), op: writeChange, version: user.Metadata.ResourceVersion, patchFor: patch, derived: true})
 }
 
 // scramOf is a user's spec.authentication.scram as JSON.
@@ -43,17 +27,6 @@ func scramOf(object meta.Object) json.RawMessage {
 	}
 	text, _ := json.Marshal(user.Spec.Authentication["scram"]) // it was decoded from JSON
 	return text
-}
-
-// noteKeys remembers the keys of a change that did not go into the file, and forgets them
-// after one that did.
-// +checklocks:s.writeMu
-func (s *Store) noteKeys(change *fileChange) {
-	key := keyOf(change.object)
-	place := s.places[key]
-	if place.keys = nil; change.path == "" {
-		place.keys = &userKeys{Scram: scramOf(change.object), Replaces: hashText(scramOf(s.toApply(key, place.path).parsed))}
-	}
 }
 
 // overlayKeys gives a user, as its file has it, the keys that are kept for it.

@@ -15,6 +15,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"kaas/auth"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
@@ -23,7 +24,6 @@ import (
 	"kaas/internal/cluster/lifecycle"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/k8s/resourcecache"
-	"kaas/internal/security/keyrecord"
 	"kaas/internal/service/trash"
 	"kaas/logstore/layout"
 	"kaas/meta"
@@ -263,7 +263,7 @@ func (c *cluster) cachedResources(state *assignment.State, home place, dirs []st
 	path := filepath.Join(dirs[0], scramKeysName)
 	keys, err := home.volume.ReadFile(path, limits.BackupFileBytes)
 	if err == nil {
-		err = keyrecord.Embed(keys, objects)
+		err = auth.EmbedKeys(keys, objects)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w", path, err)

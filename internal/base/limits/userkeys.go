@@ -10,7 +10,7 @@ const (
 	KeySecrets = 8
 	// UsersPerKeySecret is the most users whose keys one of these Secrets holds.
 	//
-	// A user takes at most 520 bytes, and Kubernetes limits a Secret to 1 MiB.
+	// A user takes at most 523 bytes, and Kubernetes limits a Secret to 1 MiB.
 	UsersPerKeySecret = 2000
 	// SecretRequestTimeout is the longest that the operator waits for one request about a Secret.
 	SecretRequestTimeout = 10 * time.Second

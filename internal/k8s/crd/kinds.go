@@ -137,11 +137,11 @@ var userRules = fieldRules{
 	"spec.quotas":          {"Quotas per broker. The annotation kaas.io/quota-override, if present, replaces them.", quotas},
 	"spec.template":        {"Strimzi's template for the generated Secret. Accepted and ignored.", template},
 	"status.secret":        {doc: "The Secret that holds the password."},
-	"status.passwordCheck": {"Used to detect changes to the password in the Secret.", bothScramKeys},
+	"status.passwordCheck": {"The SCRAM keys of the password in the Secret. Only a standalone broker writes them.", passwordCheck},
 }
 
 func authentication(s *Schema) {
-	keys := &Schema{Type: "object", Description: "SCRAM keys derived from the password (RFC 5802). Written by kaas and by admin requests."}
+	keys := &Schema{Type: "object", Description: "SCRAM keys derived from the password (RFC 5802). Written by admin requests."}
 	bothScramKeys(keys)
 	keys.AnyOf, keys.Required = []*Schema{{Required: keys.Required}, {Required: []string{"sha256"}}}, nil
 	s.Properties = map[string]*Schema{
@@ -184,6 +184,12 @@ func template(s *Schema) {
 	texts := &Schema{Type: "object", AdditionalProperties: &Schema{Type: "string"}}
 	metadata := &Schema{Type: "object", Properties: map[string]*Schema{"labels": texts, "annotations": texts}}
 	s.Properties = map[string]*Schema{"secret": {Type: "object", Properties: map[string]*Schema{"metadata": metadata}}}
+}
+
+func passwordCheck(s *Schema) {
+	bothScramKeys(s)
+	s.Properties["uid"] = &Schema{Type: "string", Description: "The user for which the keys were derived."}
+	s.Properties["strict"] = &Schema{Type: "boolean", Description: "Keys in the spec count only if a later admin request set them."}
 }
 
 // bothScramKeys describes the keys of SCRAM-SHA-512, with those of SCRAM-SHA-256 nested in them.

@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"kaas/auth"
 	"kaas/internal/archive/backup"
+	"kaas/internal/security/keyrecord"
 	"kaas/kube/filestore"
 	"kaas/meta"
 )
@@ -49,6 +51,7 @@ func (t *Target) place(object meta.Object, ofCluster bool) meta.Object {
 	*m = meta.ObjectMeta{Name: m.Name, Labels: m.Labels, Annotations: m.Annotations}
 	delete(m.Annotations, backup.OriginAnnotation)
 	if !ofCluster {
+		keepPassword(object)
 		return object
 	}
 	m.Namespace = t.Client.Namespace
@@ -58,6 +61,24 @@ func (t *Target) place(object meta.Object, ofCluster bool) meta.Object {
 		}
 	}
 	return object
+}
+
+// keepPassword copies the keys in the status of a standalone broker's user to its spec, so that it
+// logs in although no Secret is restored. Up to v0.6.0 they are there already.
+func keepPassword(object meta.Object) {
+	user, ok := object.(*meta.KafkaUser)
+	if !ok {
+		return
+	}
+	record, uid := keyrecord.FromStatus(user.Status.PasswordCheck)
+	if uid == "" {
+		return
+	}
+	reference := user.Spec.Authentication["password"]
+	auth.EmbedRecord(user, record)
+	if reference != nil {
+		user.Spec.Authentication["password"] = reference
+	}
 }
 
 // withUntrashed adds the topics that were in the trash at the cut and have a resource again. That

@@ -6,7 +6,6 @@
 // The broker's Reader watches only those. Keys belong to a user's uid, so a new user of an old name
 // gets none of them. A user that is restored from a backup adopts its restored Secret.
 //
-// Keys in spec.authentication.scram, which AlterUserScramCredentials writes, win over derived
-// keys. When the password Secret is edited, the Keeper stores a fingerprint of the spec's keys with
-// the new ones, and the spec's keys stop counting for as long as they have that fingerprint.
+// Keys in spec.authentication.scram, which AlterUserScramCredentials writes, win over derived keys
+// until the password Secret is edited. Package keyrecord has that rule.
 package userkeys

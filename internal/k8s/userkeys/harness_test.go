@@ -3,6 +3,7 @@ package userkeys
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"kaas/auth"
+	"kaas/auth/scram"
 	"kaas/internal/base/limits"
 	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/testutil"
@@ -217,9 +219,23 @@ func (c *cluster) patchAuthentication(name string, fields map[string]any) {
 // alter does what AlterUserScramCredentials does.
 func (c *cluster) alter(name, password string) {
 	c.t.Helper()
-	keys, err := auth.NewScramKeys(password)
+	keys, err := scram.Derive(password, []byte(rand.Text()), scram.MinIterations)
 	testutil.Must(c.t, err)
-	c.patchAuthentication(name, map[string]any{"scram": keys})
+	c.edit(name, func(user *meta.KafkaUser) {
+		auth.SetCredential(user, keys)
+		c.broker.MarkRequested(user, keys)
+	})
+}
+
+// edit replaces a user, and waits until the broker has the new version.
+func (c *cluster) edit(name string, change func(*meta.KafkaUser)) {
+	c.t.Helper()
+	user := c.user(name)
+	change(user)
+	user.Metadata.ResourceVersion = "" // the operator may write the status meanwhile
+	stored, err := c.store.Update(c.t.Context(), user)
+	testutil.Must(c.t, err)
+	testutil.Must(c.t, c.broker.Await(c.t.Context(), stored.(*meta.KafkaUser)))
 }
 
 func (c *cluster) secret(name string) (s *secret) {

@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"kaas/auth"
-	"kaas/auth/scram"
 	"kaas/internal/base/limits"
 	"kaas/internal/security/keyrecord"
 	"kaas/kube"
@@ -40,10 +39,7 @@ type subject struct {
 	*meta.KafkaUser
 	// object is the name in Kubernetes. In the store, users of other namespaces are "namespace/name".
 	object objectName
-	// ofSpec is spec.authentication.scram, or nil.
-	ofSpec *scram.Credential
-	// ofSpecSHA256 is spec.authentication.scram.sha256, or nil.
-	ofSpecSHA256 *scram.Credential
+	ofSpec keyrecord.SpecKeys
 	// key is the password's key in the Secret, and explicit says that the spec names that Secret.
 	key      string
 	explicit bool
@@ -53,17 +49,25 @@ type subject struct {
 	formerUID string
 }
 
+func (u *subject) hasKeys() bool { return u.ofSpec.SHA512 != nil || u.ofSpec.SHA256 != nil }
+
+// specWins reports whether the spec's keys count instead of a record, which may be nil.
+func (u *subject) specWins(derived *keyrecord.Record) bool {
+	sha512, _ := derived.Counting(u.ofSpec)
+	return sha512 != nil
+}
+
 // Reconcile implements kube.UserPasswords.
 func (k *Keeper) Reconcile(ctx context.Context, user *meta.KafkaUser) (kube.PasswordState, error) {
 	uid := user.Metadata.UID
 	if known := k.users[uid]; known != nil && known.settled && known.generation == user.Metadata.Generation {
 		return known.state, nil
 	}
-	parsed, err := auth.ParseUser(user)
+	ofSpec, err := auth.ParseSpecKeys(user)
 	if err != nil {
 		return kube.PasswordState{}, err
 	}
-	u := &subject{KafkaUser: user, ofSpec: parsed.Credential, ofSpecSHA256: parsed.CredentialSHA256, shard: &k.shards[shardOf(uid)]}
+	u := &subject{KafkaUser: user, ofSpec: ofSpec, shard: &k.shards[shardOf(uid)]}
 	u.object = objectName{cmp.Or(user.Metadata.Namespace, k.namespace), path.Base(user.Metadata.Name)}
 	u.known = &knownUser{resource: user.Metadata.Name, secret: u.object, generation: user.Metadata.Generation}
 	var referenced string
@@ -100,7 +104,7 @@ func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState,
 	if err != nil {
 		return kube.PasswordState{}, err
 	}
-	specWins := u.ofSpec != nil && !derived.WinsOver(u.ofSpec)
+	specWins := u.specWins(derived)
 	full := len(u.shard.records)+len(u.shard.staged) >= limits.UsersPerKeySecret
 	if u.shard.records[u.Metadata.UID] == nil && full && (u.explicit || !specWins) {
 		state := problem(reasonTooManyUsers, "Secret %s/%s holds the SCRAM keys of %d users and is full; delete users that have a password, or create this one again to give it another of the %d Secrets",
@@ -182,16 +186,14 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 				return kube.PasswordState{}, err
 			}
 		}
-		var salt [24]byte
-		rand.Read(salt[:]) // crypto/rand never fails
-		keys, err := scram.Derive(password, salt[:], scram.MinIterations)
-		if err != nil {
+		var err error
+		if derived, err = keyrecord.Derive(password); err != nil {
 			return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
 		}
-		derived = &keyrecord.Record{Salt: keys.Salt, StoredKey: keys.StoredKey, ServerKey: keys.ServerKey, Iterations: keys.Iterations}
+		derived.Strict = edited
 		// A Secret is generated only for a spec without keys, so keys found beside it are newer.
 		if edited || u.explicit {
-			derived.Replaces, derived.ReplacesSHA256 = keyrecord.Fingerprint(u.ofSpec), keyrecord.Fingerprint(u.ofSpecSHA256)
+			derived.Replaces, derived.ReplacesSHA256 = keyrecord.Fingerprint(u.ofSpec.SHA512), keyrecord.Fingerprint(u.ofSpec.SHA256)
 		}
 	}
 	if derived.CredentialSHA256() == nil {
@@ -200,7 +202,7 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 			return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
 		}
 	}
-	if derived.User == "" && (u.ofSpec != nil || u.ofSpecSHA256 != nil) {
+	if derived.User == "" && u.hasKeys() {
 		tagged := *derived
 		tagged.User, derived = u.object.tag(), &tagged
 	}
@@ -215,7 +217,7 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 	state := kube.PasswordState{Secret: source.Name}
 	// The spec's keys are not compared with the password: the result would let a writer of
 	// KafkaUsers test guesses against any Secret.
-	if !derived.WinsOver(u.ofSpec) {
+	if u.specWins(derived) {
 		state.Message = fmt.Sprintf("the keys in spec.authentication.scram apply until the password in Secret %s is edited", source.Name)
 	}
 	return state, nil

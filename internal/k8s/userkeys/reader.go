@@ -13,10 +13,11 @@ import (
 	"time"
 
 	"kaas/auth"
-	"kaas/auth/scram"
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/limits"
 	"kaas/internal/security/keyrecord"
+	"kaas/kube"
+	"kaas/meta"
 )
 
 const (
@@ -68,25 +69,19 @@ func (r *Reader) secretName(shard int) objectName {
 	return objectName{r.namespace, keySecretName(r.clusterName, shard)}
 }
 
-// Credential implements auth.DerivedKeys.
-func (r *Reader) Credential(uid string, ofSpec *scram.Credential) *scram.Credential {
-	if derived := r.shards[shardOf(uid)].Load().records[uid]; derived.WinsOver(ofSpec) {
-		return derived.Credential()
-	}
-	return ofSpec
+// Record implements auth.DerivedKeys.
+func (r *Reader) Record(uid string) *keyrecord.Record {
+	return r.shards[shardOf(uid)].Load().records[uid]
 }
 
-// CredentialSHA256 implements auth.DerivedKeysSHA256. The derived keys count only together with
-// those for SCRAM-SHA-512, so a password that an admin request has replaced ends for both.
-func (r *Reader) CredentialSHA256(uid string, sha512, sha256 *scram.Credential) *scram.Credential {
-	derived := r.shards[shardOf(uid)].Load().records[uid]
-	switch {
-	case derived == nil, sha256 != nil && derived.ReplacesSHA256 != keyrecord.Fingerprint(sha256):
-		return sha256
-	case derived.WinsOver(sha512):
-		return derived.CredentialSHA256()
+// Expected implements auth.DerivedKeys. A broker cannot read the user's Secret. If the user names
+// one, or has a mark from one, the broker counts on it until the operator reports that there is none.
+func (r *Reader) Expected(user *meta.KafkaUser) bool {
+	_, _, explicit := kube.PasswordSecret(user)
+	if !explicit && user.Metadata.Annotations[keyrecord.RequestAnnotation] == "" {
+		return false
 	}
-	return nil
+	return len(user.Status.Conditions) == 0 || user.Status.Secret != ""
 }
 
 // Load implements auth.DerivedKeys. It asks the API server even if there is a copy, so that a

@@ -51,7 +51,7 @@ func (n objectName) tag() string {
 // recordOf returns the user's record. A user with keys in its spec that has none gets the record
 // of its former uid, if the key Secrets were restored: only that tells which password is newer.
 func (k *Keeper) recordOf(ctx context.Context, u *subject) (*keyrecord.Record, error) {
-	if own := u.shard.records[u.Metadata.UID]; own != nil || u.ofSpec == nil && u.ofSpecSHA256 == nil {
+	if own := u.shard.records[u.Metadata.UID]; own != nil || !u.hasKeys() {
 		return own, nil
 	}
 	tag := u.object.tag()

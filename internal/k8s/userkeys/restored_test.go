@@ -29,7 +29,7 @@ func (c *cluster) restore(name string) {
 	keeper.Retain(map[string]bool{"another": true})
 	_, err := keeper.Flush(c.t.Context())
 	testutil.Must(c.t, err)
-	_, err = c.store.Create(c.t.Context(), &meta.KafkaUser{APIVersion: old.APIVersion, Kind: old.Kind, Metadata: meta.ObjectMeta{Name: name}, Spec: old.Spec})
+	_, err = c.store.Create(c.t.Context(), &meta.KafkaUser{APIVersion: old.APIVersion, Kind: old.Kind, Metadata: meta.ObjectMeta{Name: name, Annotations: old.Metadata.Annotations}, Spec: old.Spec})
 	testutil.Must(c.t, err)
 	c.startBroker()
 	c.startOperator()

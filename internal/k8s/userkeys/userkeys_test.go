@@ -305,12 +305,13 @@ func TestFullKeySecret(t *testing.T) {
 	key := make([]byte, scram.KeyBytes)
 	largest := &keyrecord.Record{Salt: key[:24], StoredKey: key, ServerKey: key, Iterations: scram.MinIterations, Replaces: keyrecord.Fingerprint(&scram.Credential{})}
 	largest.SHA256, largest.ReplacesSHA256, largest.User = key, largest.Replaces, objectName{}.tag()
+	largest.Salt, largest.Strict = key[:16], true // only older releases have longer salts
 	full := keyrecord.ByUID{}
 	for i := range limits.UsersPerKeySecret {
 		full[fmt.Sprintf("%036d", i)] = largest
 	}
 	content := full.Encode()
-	if len(content) > 521*limits.UsersPerKeySecret || len(content) > 1<<20 {
+	if len(content) > 524*limits.UsersPerKeySecret || len(content) > 1<<20 {
 		t.Errorf("a full Secret has %d bytes", len(content))
 	}
 	largest.User = "" // so that a list removes these records

@@ -1,8 +1,10 @@
-// Package keyrecord is the format of the SCRAM keys that the operator derives from passwords. The
-// key Secrets have it, and so has each broker's copy of them, which is read without Kubernetes.
+// Package keyrecord holds the SCRAM keys that are derived from the password in a user's Secret, and
+// decides between them and the keys in the user's spec. In cluster mode they are stored in the key
+// Secrets and in each broker's copy of those, and in standalone mode in the user's status.
 package keyrecord
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -28,6 +30,28 @@ type Record struct {
 	ReplacesSHA256 string `json:"replaces256,omitempty"`
 	// User is the tag of the user's name, once its spec has had keys.
 	User string `json:"user,omitempty"`
+	// Strict says that only keys with a valid mark count instead of these; see RequestAnnotation.
+	// Its name is short because a full Secret has few bytes to spare.
+	Strict bool `json:"own,omitempty"`
+	// OverridesDerived says that SpecKeys.Derived never count. Standalone brokers once wrote such
+	// keys into the spec, while in cluster mode they bring back a lost user's password.
+	OverridesDerived bool `json:"-"`
+}
+
+// Derive returns the keys of a password, for both mechanisms and with a new salt.
+func Derive(password string) (*Record, error) {
+	salt := make([]byte, 16)
+	rand.Read(salt) // crypto/rand never fails
+	keys, err := scram.Derive(password, salt, scram.MinIterations)
+	if err != nil {
+		return nil, err
+	}
+	r := Record{Salt: salt, StoredKey: keys.StoredKey, ServerKey: keys.ServerKey, Iterations: keys.Iterations}
+	return r.WithSHA256(password)
+}
+
+func (r *Record) valid() bool {
+	return r != nil && r.Credential().Validate() == nil && r.Iterations <= scram.MaxIterations
 }
 
 // CredentialSHA256 returns nil for a record without such keys.
@@ -53,11 +77,6 @@ func (r *Record) WithSHA256(password string) (*Record, error) {
 // Credential returns the keys for SCRAM-SHA-512.
 func (r *Record) Credential() *scram.Credential {
 	return &scram.Credential{Salt: r.Salt, StoredKey: r.StoredKey, ServerKey: r.ServerKey, Iterations: r.Iterations}
-}
-
-// WinsOver reports whether the record counts instead of the keys in a spec. Both may be nil.
-func (r *Record) WinsOver(ofSpec *scram.Credential) bool {
-	return r != nil && (ofSpec == nil || r.Replaces == Fingerprint(ofSpec))
 }
 
 // Fingerprint identifies keys without revealing them. That of nil is empty.
@@ -101,7 +120,7 @@ func Decode(text []byte) (ByUID, error) {
 		return nil, ErrDamaged
 	}
 	for _, r := range d.Users {
-		if r == nil || r.Credential().Validate() != nil || r.Iterations > scram.MaxIterations {
+		if !r.valid() {
 			return nil, ErrDamaged
 		}
 	}

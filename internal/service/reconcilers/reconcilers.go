@@ -49,10 +49,13 @@ type Set struct {
 	Hooks  Hooks
 	// AllBrokers reconciles the KafkaBrokerConfigs of every broker id.
 	AllBrokers bool
-	// UnknownBroker says that the configuration is not the brokers', which may have tiering.
+	// UnknownBroker says that the configuration is not the brokers', which may have tiering
+	// and an authorizer.
 	UnknownBroker bool
 	// Passwords, if set, keeps the users' keys outside the resource store.
 	Passwords kube.UserPasswords
+	// Keys, if set, gets them otherwise.
+	Keys *kube.SecretKeys
 	// Started is given the function that stops each reconciler. The owner calls them, also after an error.
 	Started func(kind meta.Kind, stop func())
 }
@@ -160,14 +163,25 @@ func (r *Set) startNamedConfigs(ctx context.Context, kind meta.Kind, keys *confi
 func (r *Set) StartUsers() {
 	var stored *auth.StoredHosts
 	reconciler := kube.StartUsers(kube.UserOptions{
-		Store: r.Store, Logger: r.Logger, Derive: auth.NewScramKeys, Fits: auth.ScramKeysFit, Passwords: r.Passwords,
-		AddSHA256:     r.Config.EnablesMechanism("SCRAM-SHA-256"),
+		Store: r.Store, Logger: r.Logger, Keys: r.Keys, Passwords: r.Passwords,
+		CheckEnforced: r.checkEnforced,
 		Check:         func(user *meta.KafkaUser) error { _, err := stored.Parse(user); return err },
 		FirstList:     func(objects []meta.Object) { stored = auth.NewStoredHosts(objects) },
 		CheckHosts:    checkHosts,
 		CheckOverride: func(user *meta.KafkaUser) error { _, err := auth.ParseQuotaOverride(user); return err },
 	})
 	r.Started(meta.KindUser, reconciler.Close)
+}
+
+func (r *Set) checkEnforced(resource *meta.KafkaUser) error {
+	if r.UnknownBroker || r.Config.EnforcesACLs() {
+		return nil
+	}
+	user, err := auth.ParseUser(resource)
+	if err != nil {
+		return err
+	}
+	return user.WithoutAuthorizer()
 }
 
 func checkHosts(resource *meta.KafkaUser) (malformed bool, problem error) {

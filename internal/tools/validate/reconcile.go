@@ -121,7 +121,7 @@ func (*memoryStore) Create(_ context.Context, object meta.Object) (meta.Object, 
 	return object.Clone(), nil
 }
 
-// Update takes a user with derived keys.
+// Update takes a user that loses superseded keys.
 func (*memoryStore) Update(_ context.Context, object meta.Object) (meta.Object, error) {
 	return object.Clone(), nil
 }

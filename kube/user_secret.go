@@ -1,0 +1,120 @@
+package kube
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"kaas/auth"
+	"kaas/internal/security/keyrecord"
+	"kaas/meta"
+)
+
+// reconcilePassword puts the user's password in force. It returns the user as it is stored then.
+func (r *UserReconciler) reconcilePassword(ctx context.Context, user *meta.KafkaUser, status *meta.KafkaUserStatus) (*meta.KafkaUser, error) {
+	if r.options.Passwords != nil {
+		return user, r.delegatePassword(ctx, user, status)
+	}
+	keys := r.options.Keys
+	name, key, explicit := PasswordSecret(user)
+	secret, generated := r.secrets[name], false
+	if secret == nil {
+		last := keys.last(user)
+		last.report(user, status)
+		switch {
+		case explicit:
+			return user, &refusal{"SecretNotFound", fmt.Sprintf("there is no Secret %s, which spec.authentication.password names", name)}
+		case last.secret == name:
+			status.Conditions = ready("True", "Reconciled", fmt.Sprintf("Secret %s is missing; the last password stays in force", name))
+			return user, nil
+		case user.Spec.Authentication["scram"] != nil: // set by an admin request, or by hand
+			if last.record != nil {
+				keys.set(user.Metadata.UID, secretPassword{})
+				status.Secret, status.PasswordCheck = "", nil
+			}
+			return user, nil
+		}
+		var err error
+		if secret, err = r.generate(ctx, user); err != nil {
+			return user, err
+		}
+		generated = true
+	}
+	text, ok := secret.Value(key)
+	if !ok || text == "" {
+		keys.last(user).report(user, status)
+		return user, &refusal{"InvalidSecret", fmt.Sprintf("Secret %s has no value under %s", name, key)}
+	}
+	password, err := keys.follow(user, name, text, !generated)
+	if err != nil {
+		return user, &refusal{"InvalidSecret", err.Error()}
+	}
+	password.report(user, status)
+	spec, err := auth.ParseSpecKeys(user)
+	if err != nil {
+		return user, &refusal{"InvalidSpec", err.Error()}
+	}
+	if requested, _ := password.record.Counting(spec); requested != nil {
+		status.Conditions = ready("True", "Reconciled", fmt.Sprintf(
+			"the password was set by an admin request; Secret %s still holds another one, which is no longer valid", name))
+	}
+	return r.removeSuperseded(ctx, user, spec, password.record)
+}
+
+// followFormerSecret lets an edit of the Secret end its password also while the spec is refused, or
+// has no password.
+func (r *UserReconciler) followFormerSecret(user *meta.KafkaUser, status *meta.KafkaUserStatus) {
+	name, key, _ := PasswordSecret(user)
+	secret := r.secrets[name]
+	if secret == nil || status.Secret != name {
+		return
+	}
+	if text, ok := secret.Value(key); ok && text != "" {
+		// After an error the password is the former one. An accepted spec reports that error.
+		password, _ := r.options.Keys.follow(user, name, text, true)
+		password.report(user, status)
+	}
+}
+
+func (p secretPassword) report(user *meta.KafkaUser, status *meta.KafkaUserStatus) {
+	if p.record != nil {
+		status.Secret, status.PasswordCheck = p.secret, p.record.Status(user.Metadata.UID)
+	}
+}
+
+// removeSuperseded takes the keys that do not count out of a spec, or they would count again
+// without the Secret.
+func (r *UserReconciler) removeSuperseded(ctx context.Context, user *meta.KafkaUser, spec keyrecord.SpecKeys, record *keyrecord.Record) (*meta.KafkaUser, error) {
+	sha512, sha256 := record.Counting(spec)
+	if sha512 == spec.SHA512 && sha256 == spec.SHA256 {
+		return user, nil
+	}
+	changed := user.Clone().(*meta.KafkaUser)
+	delete(changed.Spec.Authentication, "scram")
+	if sha512 != nil {
+		auth.SetCredential(changed, sha512)
+	}
+	auth.SetCredentialSHA256(changed, sha256)
+	if sha512 == nil && sha256 == nil {
+		delete(changed.Metadata.Annotations, keyrecord.RequestAnnotation)
+	}
+	stored, err := r.options.Store.Update(ctx, changed)
+	if errors.Is(err, meta.ErrInvalid) {
+		return user, nil // the file is read-only or unreadable
+	}
+	if err != nil {
+		return user, err
+	}
+	r.options.Logger.Info("SCRAM keys were removed from a user's spec; the password in its Secret holds",
+		"resource", user.Metadata.Name)
+	return r.written(user, stored), nil
+}
+
+// sameJSON ignores the types of numbers, which depend on where a map comes from.
+func sameJSON(a, b map[string]any) bool {
+	textA, errA := json.Marshal(a)
+	textB, errB := json.Marshal(b)
+	return errA == nil && errB == nil && bytes.Equal(textA, textB)
+}
