@@ -153,10 +153,7 @@ func (k *SecretKeys) last(user *meta.KafkaUser) secretPassword {
 		return known
 	}
 	record, uid := keyrecord.FromStatus(user.Status.PasswordCheck)
-	// Up to v0.6.0, the status had no uid, and the keys of a read-only user were not in its file.
-	older := uid == "" && user.Spec.Authentication["scram"] == nil
-	if record != nil && (uid == user.Metadata.UID || older) {
-		record.Strict = record.Strict || older
+	if record != nil && uid == user.Metadata.UID {
 		known = secretPassword{secret: user.Status.Secret, record: record}
 		k.set(user.Metadata.UID, known)
 	}

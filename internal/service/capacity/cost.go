@@ -62,7 +62,8 @@ func GrowthBytes(object meta.Object, defaultPartitions int32) int64 {
 		}
 		return max(OfTopic(o, partitions).bytes-Of(o).bytes, 0)
 	case *meta.KafkaUser:
-		if o.Spec.Authentication["type"] == "scram-sha-512" && o.Spec.Authentication["scram"] == nil {
+		hasKeys := o.Spec.Authentication["scram"] != nil || o.Status.PasswordCheck != nil
+		if o.Spec.Authentication["type"] == "scram-sha-512" && !hasKeys {
 			return SecretBytes + keysBytes
 		}
 	}
