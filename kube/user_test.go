@@ -373,7 +373,8 @@ func TestPasswordOfAUserRemovedMeanwhile(t *testing.T) {
 		t.Error("a Secret of nobody was deleted:", err)
 	}
 	again.file("gone.yaml", userManifest("gone", `{authentication: {type: scram-sha-512}}`))
-	if next := again.await("gone", "with keys", hasKeys); accepts(next, first) || !accepts(next, again.password("gone")) {
+	next := again.await("gone", "with keys", func(u *meta.KafkaUser) bool { return u.Status.PasswordCheck["uid"] == u.Metadata.UID })
+	if accepts(next, first) || !accepts(next, again.password("gone")) {
 		t.Errorf("the next user has not a password of its own: %+v", next)
 	}
 }
