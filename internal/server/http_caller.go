@@ -25,6 +25,7 @@ const httpPasswordWait = 5 * time.Second
 type kafkaUsers struct {
 	listener   string // for the log
 	authorizer auth.Authorizer
+	directory  *auth.Directory
 	passwords  *sasl.Passwords
 	logins     *logins
 	logger     *slog.Logger
@@ -36,6 +37,7 @@ type kafkaUsers struct {
 func (s *Server) newKafkaUsers(listener string) *kafkaUsers {
 	return &kafkaUsers{
 		listener:   listener,
+		directory:  s.users,
 		authorizer: s.console.authorizer, passwords: sasl.NewPasswords(s.users), logins: s.logins.Load(), logger: s.logger,
 		failed: s.registry.Counter(`kaas_requests_refused_total{reason="authentication failed"}`),
 		busy:   s.registry.Counter(`kaas_requests_refused_total{reason="worker pool"}`),
@@ -100,6 +102,15 @@ func (u *kafkaUsers) checkWith(ctx context.Context, lists []*sasl.PlainUsers, ho
 	ctx, cancel := context.WithTimeout(ctx, httpPasswordWait)
 	defer cancel()
 	err := u.passwords.Check(ctx, host, name, password, lists)
+	if err != nil {
+		u.reject(host, err)
+	}
+	return err
+}
+
+// admit refuses a principal whose deny ACLs nothing enforces.
+func (u *kafkaUsers) admit(host, principal string) error {
+	err := u.directory.Refusal(principal)
 	if err != nil {
 		u.reject(host, err)
 	}
@@ -194,7 +205,10 @@ func (l *httpLogins) identify(r *http.Request) (httpCaller, error) {
 	}
 
 	c.LoggedIn = c.byPassword || l.needsCertificate
-	isClient := c.LoggedIn || anonymous
+	if kafka != nil && c.LoggedIn && kafka.admit(c.Host, c.Principal) != nil {
+		return c, errNeedsLogin
+	}
+	isClient := c.LoggedIn || anonymous && (kafka == nil || kafka.directory.Refusal(c.Principal) == nil)
 	if acls {
 		c.SeesAll = local && (c.isHTTPUser || !c.byPassword)
 	} else {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -142,6 +143,9 @@ func (l *schemaLogins) identify(w http.ResponseWriter, r *http.Request) (service
 	}
 	access := l.server.schemaAccess.Load()
 	name, err := l.logIn(r, access, caller.Host)
+	if err == nil && (name != "" || !access.loginRequired) {
+		err = l.users.admit(caller.Host, auth.UserPrefix+cmp.Or(name, "ANONYMOUS"))
+	}
 	switch {
 	case errors.Is(err, sasl.ErrBusy):
 		w.Header().Set("Retry-After", "1")
