@@ -58,21 +58,6 @@ func TestMarkupStaysText(t *testing.T) {
 	}
 }
 
-func TestAnotherSiteCannotChangeTheRegistry(t *testing.T) {
-	r := newRegistry(t)
-	for _, header := range [][]string{{"Origin", "https://other.example"}, {"Sec-Fetch-Site", "cross-site"}, {"Origin", "null"}} {
-		for _, path := range []string{"/subjects/s/versions", "/v1/kaas/losses/accept"} {
-			if got := r.send("POST", path, expand(`{"schema":$A}`), header...); got.Code != http.StatusForbidden {
-				t.Errorf("%s with %v: %d", path, header, got.Code)
-			}
-		}
-	}
-	if got := r.send("OPTIONS", "/config", "", "Origin", "https://other.example"); got.Header().Get("Access-Control-Allow-Origin") != "" {
-		t.Errorf("a preflight is allowed: %v", got.Header())
-	}
-	r.run(`GET /subjects => []`)
-}
-
 func TestIdentifyComesBeforeEveryRoute(t *testing.T) {
 	r := newRegistry(t)
 	r.Handler = rest.New(rest.Options{Service: r.Service, Identify: func(w http.ResponseWriter, _ *http.Request) (service.Caller, bool) {

@@ -19,7 +19,7 @@ type Options struct {
 	Service *service.Service
 	Logger  *slog.Logger
 	// Identify finds out who makes a request. If it returns false, it has answered, with
-	// WriteError. With nil, everybody is trusted.
+	// WriteError. It also refuses the pages of other sites. With nil, everybody is trusted.
 	Identify func(w http.ResponseWriter, r *http.Request) (service.Caller, bool)
 	// ClusterID and Version are for /v1/metadata.
 	ClusterID string
@@ -84,8 +84,7 @@ func routes() (all []route) {
 
 type handler struct {
 	Options
-	routes  []route
-	origins http.CrossOriginProtection
+	routes []route
 }
 
 // New returns the handler of all routes.
@@ -111,11 +110,6 @@ type call struct {
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &call{handler: h, w: w, r: r, caller: service.Caller{Trusted: true}, response: h.Service.NewResponse()}
 	defer c.finish()
-	// A page of another site must not use a visitor's network or saved password to change schemas.
-	if h.origins.Check(r) != nil {
-		c.fail(failure(state.CodeDenied, "A browser may not send this request from another site."))
-		return
-	}
 	if h.Identify != nil {
 		var known bool
 		if c.caller, known = h.Identify(w, r); !known {

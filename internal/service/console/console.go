@@ -121,8 +121,6 @@ type Options struct {
 	Volumes func() []logstore.VolumeLoad
 	// Shares returns the use of the memory budget. It may be nil.
 	Shares func() []budget.Usage
-	// Hosts are the names that are accepted without a login, besides localhost and IP addresses.
-	Hosts []string
 	// Memory is unlimited if it is zero.
 	Memory budget.Budget
 	// ScanTime is how long a page of messages may read. Zero means consoleScanTime.
@@ -178,7 +176,8 @@ func (c *Console) Close() {
 	c.latencyTimer.Stop()
 }
 
-// Serve answers a request of a caller that the server has identified.
+// Serve answers a request of a caller that the server has identified. The server has also refused
+// requests from the pages of other sites.
 func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 	err := contain.Console.Run(c.Logger, func() error { return c.serve(w, r, caller) }, "path", r.URL.Path)
 	switch {
@@ -196,9 +195,7 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 
 // serve has written no response if it returns an error.
 func (c *Console) serve(w http.ResponseWriter, r *http.Request, caller Caller) error {
-	if !c.admit(w, r, caller) {
-		return nil
-	}
+	setSecurityHeaders(w)
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		form, err := c.receiveForm(w, r)
 		defer form.Release()

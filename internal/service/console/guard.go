@@ -12,15 +12,13 @@ const consoleFormBytes = 256 << 10
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
-// admit sets the security headers.
-func (c *Console) admit(w http.ResponseWriter, _ *http.Request, _ Caller) bool {
+func setSecurityHeaders(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", contentSecurityPolicy)
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "same-origin") // with no-referrer, a form's Origin would be null
 	h.Set("Cache-Control", "no-store")
-	return true
 }
 
 // admitChange reads the form of a POST. If it returns false, it has answered.
