@@ -262,7 +262,8 @@ func (c *Conn) closed(reason error) {
 	c.releaseOutbound()
 	c.socket.release()
 	c.countSocket(0)
-	c.endTuning()
+	c.setTunedPlaces(0)
+	c.setWidening(wideningNone)
 	c.releasePath()
 	c.server.quota.leave(c.listener, c.remote.Addr())
 	if !c.abandoned {

@@ -23,15 +23,19 @@ import (
 // The limits are TCP_NOTSENT_LOWAT and TCP_WINDOW_CLAMP. A lower SO_RCVBUF would drop bytes that
 // the peer was invited to send, and its retransmission timer would then stall it for minutes. As a
 // window cannot be taken back, connections beyond those whose first windows fit start with a
-// narrow one.
+// narrow one (socket_widening.go).
 type socketMemory struct {
 	share *budget.Share
 	// portionBytes is the limit of each socket in each direction, or 0 while there is room.
 	portionBytes atomic.Int64
 	// calmReviews counts the reviews since the share was last a quarter full. Owner: the janitor.
 	calmReviews int
-	// tuned counts the sockets whose receive buffers the kernel may enlarge.
+	// tuned counts the places of sockets whose receive buffers the kernel may enlarge, or has enlarged.
 	tuned atomic.Int64
+	// widened counts the sockets that started narrow and have the usual buffer.
+	widened atomic.Int64
+	// wantedPlaces counts the distant connections that wait to be widened.
+	wantedPlaces atomic.Int64
 	// windows and unsent are granted to distant connections.
 	windows, unsent  allowance
 	distantSendBytes int // see distantSendBufferBytes; immutable
@@ -54,8 +58,10 @@ const (
 type kernelBuffers struct {
 	trafficBytes int32 // since the last measurement, up to socketTrafficBytes
 	narrow       bool  // it has narrowReceiveBufferBytes
+	widening     wideningState
 	tuning       tuningState
 	bufferLocks  uint8 // SO_BUF_LOCK before tuning was paused
+	tunedPlaces  int32 // counted in socketMemory.tuned
 	portionBytes int32 // that was applied
 	windowBytes  int32 // TCP_WINDOW_CLAMP before it was lowered; 0: it was not
 	countedBytes int64
@@ -118,7 +124,12 @@ func (l *loop) measureSockets() {
 		// Heartbeats and empty polls are not worth a system call until they add up.
 		if k.trafficBytes >= leastPortionBytes || k.countedBytes > 0 || !c.reading {
 			k.trafficBytes = 0
-			c.countSocket(bufferedBytes(c.gnet.fd))
+			queuedBytes, bufferBytes := socketBytes(c.gnet.fd)
+			c.countSocket(queuedBytes)
+			c.limitGrowth(bufferBytes)
+		}
+		if k.widening == wideningDone {
+			c.narrowIfIdle()
 		}
 	}
 	l.server.tighten()
@@ -144,16 +155,18 @@ func recount(share *budget.Share, counted *int64, bytes int64) {
 	*counted = bytes
 }
 
-// bufferedBytes returns the memory of a socket's queues, or 0 in a sandbox that does not tell.
-func bufferedBytes(fd int) int64 {
+// socketBytes returns the memory of a socket's queues and the size of its receive buffer, or zeros
+// in a sandbox that does not tell.
+func socketBytes(fd int) (queuedBytes int64, bufferBytes int) {
 	var info [unix.SK_MEMINFO_VARS]uint32
 	size := uint32(unsafe.Sizeof(info))
 	_, _, errno := unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_MEMINFO,
 		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
 	if errno != 0 {
-		return 0
+		return 0, 0
 	}
-	return int64(info[unix.SK_MEMINFO_RMEM_ALLOC]) + int64(info[unix.SK_MEMINFO_WMEM_QUEUED])
+	queuedBytes = int64(info[unix.SK_MEMINFO_RMEM_ALLOC]) + int64(info[unix.SK_MEMINFO_WMEM_QUEUED])
+	return queuedBytes, int(info[unix.SK_MEMINFO_RCVBUF])
 }
 
 // limitSocket applies a portion, or with 0 lifts it.
@@ -247,18 +260,6 @@ func firstBytes(vectors [][]byte, n int) [][]byte {
 		n -= len(v)
 	}
 	return vectors
-}
-
-// widenIfBusy gives a narrow socket the usual buffer once it is in use, if there is room.
-func (c *Conn) widenIfBusy() {
-	k := &c.kernel
-	if k.trafficBytes < narrowReceiveBufferBytes || k.portionBytes != 0 || !c.reading {
-		return
-	}
-	k.narrow = false
-	c.noteTraffic(defaultReceiveBufferBytes)
-	c.setOption(unix.SOL_SOCKET, unix.SO_RCVBUF, defaultReceiveBufferBytes/2) // the kernel doubles it
-	c.setOption(unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, defaultReceiveBufferBytes/2)
 }
 
 // sizeFirstWindows sets the receive buffer that the listener's next connections inherit.
