@@ -2,12 +2,14 @@ package server
 
 import (
 	"context"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"time"
 
 	"kaas/internal/base/budget"
 	"kaas/internal/base/contain"
+	"kaas/internal/base/footprint"
 	"kaas/obs"
 )
 
@@ -66,6 +68,9 @@ func (s *Server) startMemoryReturn(context.Context) error {
 			}
 			if image := s.images.Load(); image != nil {
 				s.memory.SetBrokers(len(image.Brokers))
+			}
+			if memoryLimit() == s.memory.LimitBytes { // otherwise the group's sockets may be those of others
+				s.memory.SetChargedSocketBytes(footprint.SocketBytes(os.DirFS("/")))
 			}
 			s.memory.Reclaim()
 			if bytes := s.memory.KernelLoanBytes(); bytes != kernelBytes {

@@ -40,6 +40,8 @@ type pool struct {
 	// loopBytes is what event loops keep outside of the shares. It is never lent.
 	loopBytes atomic.Int64
 	brokers   atomic.Int64
+	// chargedSocketBytes is the kernel's own figure for all sockets, or 0.
+	chargedSocketBytes atomic.Int64
 }
 
 type class uint8
@@ -240,6 +242,14 @@ func (b *Budget) SetEventLoops(count int) {
 	}
 }
 
+// SetChargedSocketBytes records what the kernel charges for the buffers of all sockets. Beyond the
+// Sockets share, that includes HTTP, the broker's own clients, and closed sockets with unsent bytes.
+func (b *Budget) SetChargedSocketBytes(bytes int64) {
+	if b.pool != nil {
+		b.pool.chargedSocketBytes.Store(bytes)
+	}
+}
+
 // kernelLoanBytes estimates by how much the kernel's memory exceeds what is left for it beside the
 // heap. Work cannot borrow that part of the pool.
 func (p *pool) kernelLoanBytes() int64 {
@@ -247,7 +257,8 @@ func (p *pool) kernelLoanBytes() int64 {
 	// A partition has about 5 KB of inodes and files, and a connection a socket of 4 KB.
 	objects := p.resources.UsedBytes()/4*7 + connections/4*3
 	// The buffers of many sockets fill faster than the heap can shrink, so they count in advance.
-	buffers := max(p.sockets.UsedBytes(), min(2*connections, p.sockets.PlannedBytes()/2*3))
+	expected := min(2*connections, p.sockets.PlannedBytes()/2*3)
+	buffers := max(expected, p.sockets.UsedBytes(), p.chargedSocketBytes.Load())
 	return max(objects+buffers-p.kernelBytes, 0)
 }
 

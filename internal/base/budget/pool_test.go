@@ -97,6 +97,15 @@ func TestKernelMemoryLowersLoansAndTheHeapTarget(t *testing.T) {
 	}
 }
 
+func TestSocketsOutsideTheShareLowerTheHeapTarget(t *testing.T) {
+	b := New(256 << 20)
+	b.Sockets.Take(10 << 20)
+	b.SetChargedSocketBytes(b.pool.kernelBytes + 30<<20)
+	if got := b.KernelLoanBytes(); got != 30<<20 {
+		t.Errorf("the kernel gets %d bytes", got)
+	}
+}
+
 func TestLoansOfAClusterFitOneBroker(t *testing.T) {
 	b := New(1 << 30)
 	loan := func() int64 { return b.Groups.LimitBytes() - b.Groups.PlannedBytes() }

@@ -39,3 +39,25 @@ func TestMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestSocketBytes(t *testing.T) {
+	t.Parallel()
+	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text + "\n")} }
+	for want, files := range []fstest.MapFS{
+		0: {},
+		1: {
+			"proc/self/cgroup":            file("0::/a"),
+			"sys/fs/cgroup/a/memory.stat": file("anon 7\nsock_throttled 8\nsock 1"),
+			"sys/fs/cgroup/memory.stat":   file("sock 9"),
+		},
+		2: {"proc/self/cgroup": file("0::/of/the/host"), "sys/fs/cgroup/memory.stat": file("sock 2")},
+		3: {
+			"proc/self/cgroup": file("5:memory:/a\n0::/b"),
+			"sys/fs/cgroup/memory/a/memory.kmem.tcp.usage_in_bytes": file("3"),
+		},
+	} {
+		if got := SocketBytes(files); got != int64(want) {
+			t.Errorf("%d bytes, want %d", got, want)
+		}
+	}
+}
