@@ -21,6 +21,14 @@ const (
 	probeTimeout = 5 * time.Second
 )
 
+// stretched allows for an emulated processor, which is over ten times slower and runs the loads too.
+func stretched(timeout time.Duration) time.Duration {
+	if *emulated {
+		return 4 * timeout
+	}
+	return timeout
+}
+
 // bystander is an ordinary application that was there before the loads: an idempotent producer and
 // a member of a group.
 type bystander struct {
@@ -37,8 +45,9 @@ func (c *container) newBystander() *bystander {
 	b.producerID, err = b.initProducer(nil)
 	process.Must(c.t, err)
 	joined, err := ask[*kmsg.JoinGroupResponse](b.client, &kmsg.JoinGroupRequest{
-		Group: bystanderName, SessionTimeoutMillis: 45_000, ProtocolType: "test",
-		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "test"}},
+		Group: bystanderName, ProtocolType: "test",
+		SessionTimeoutMillis: int32(stretched(45 * time.Second).Milliseconds()),
+		Protocols:            []kmsg.JoinGroupRequestProtocol{{Name: "test"}},
 	})
 	process.Must(c.t, err)
 	process.Must(c.t, kerr.ErrorForCode(joined.ErrorCode))
@@ -76,7 +85,7 @@ func (b *bystander) round() error {
 		return err
 	}
 	b.slowest = max(b.slowest, time.Since(started))
-	if b.slowest > requestTimeout {
+	if b.slowest > stretched(requestTimeout) {
 		return fmt.Errorf("a round took %v", b.slowest)
 	}
 	return kerr.ErrorForCode(beat.ErrorCode)
@@ -84,7 +93,7 @@ func (b *bystander) round() error {
 
 func (c *container) probe() error {
 	for _, path := range []string{"/healthz", "/readyz"} {
-		if err := c.check(path, probeTimeout); err != nil {
+		if err := c.check(path, stretched(probeTimeout)); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@
 package overload
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"strings"
@@ -14,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/bench/rig"
 	"kaas/e2e/process"
 	"kaas/internal/base/budget"
 	"kaas/internal/testkit/testutil"
@@ -27,12 +27,20 @@ type size struct {
 	wideTopics int64
 	openFiles  int
 	eventLoops int // 0: the default
+	// returning is the number of returningProducers. The open files leave room for them.
+	returning int
 }
 
+var emulated = flag.Bool("emulated", false, "size TestAllLoadsAtOnce for an emulated processor")
+
 func TestAllLoadsAtOnce(t *testing.T) {
-	short := []size{{128, 4, 2, 4096, 0}}
-	full := []size{{256, 10, 8, 16_000, 0}, {1024, 10, 10, 20_000, 64}}
-	for _, s := range testutil.Size(short, full) {
+	short := []size{{128, 4, 2, 4800, 0, 500}}
+	full := []size{{256, 10, 8, 16_000, 0, 800}, {1024, 10, 10, 20_000, 64, 0}}
+	sizes := testutil.Size(short, full)
+	if *emulated {
+		sizes = []size{{256, 4, 2, 12_000, 0, 800}}
+	}
+	for _, s := range sizes {
 		t.Run(fmt.Sprint(s.limitMiB, "MiB"), func(t *testing.T) {
 			if s.eventLoops > 0 {
 				t.Setenv("GOMAXPROCS", fmt.Sprint(s.eventLoops+2))
@@ -167,6 +175,7 @@ func (r *run) addAllLoads() {
 	r.transactionalIDForEachJob()
 	r.compaction()
 	r.browsers()
+	r.returningProducers()
 	r.leak()
 }
 
@@ -174,16 +183,11 @@ func (r *run) addAllLoads() {
 func (r *run) overload(b *bystander) {
 	r.repeat("bystander", 20*time.Millisecond, b.round)
 	r.repeat("probe", 200*time.Millisecond, r.probe)
-	var peakBytes int64
+	var peakBytes, socketBytes int64
 	r.repeat("memory", 100*time.Millisecond, func() error {
 		peakBytes = max(peakBytes, r.cgroup.ChargedBytes())
+		socketBytes = max(socketBytes, r.cgroup.SocketBytes())
 		return nil
-	})
-	var socketBytes int64
-	r.repeat("sockets", 2*time.Second, func() error {
-		used, err := rig.Metric(r.HTTPAddress, `kaas_memory_share_used_bytes{share="sockets"}`)
-		socketBytes = max(socketBytes, used)
-		return err
 	})
 
 	started := time.Now()
@@ -197,11 +201,7 @@ func (r *run) overload(b *bystander) {
 	r.repeating.Wait()
 	r.t.Logf("%.0f s with %d connections: at most %d MiB; the bystander's slowest of %d rounds took %v",
 		time.Since(started).Seconds(), len(r.connections), peakBytes>>20, b.acked, b.slowest)
-	// Version 1 of cgroups does not count sockets, but version 2 would.
 	r.t.Logf("sockets held at most %d MiB", socketBytes>>20)
-	if !r.cgroup.ChargesSockets() {
-		peakBytes += socketBytes
-	}
 	if peakBytes > r.limitMiB<<20 {
 		r.t.Error("heap, kernel and sockets together exceed the limit")
 	}

@@ -31,6 +31,33 @@ func TestFullSockets(t *testing.T) {
 	r.checkStored(b)
 }
 
+// returningProducers each send a batch while the broker is calm and has room for their buffers.
+// Then all send a larger one at once.
+func (r *run) returningProducers() {
+	first := batchOf(-1, -1, kmsg.Record{Value: make([]byte, 20_000)})
+	second := batchOf(-1, -1, kmsg.Record{Value: make([]byte, 140_000)})
+	frames := [][]byte{rig.Encode(produceRequest("slow", 1, first)), rig.Encode(produceRequest("slow", 1, second))}
+	for range r.returning {
+		conn := r.dial()
+		produce := func(frame []byte) error {
+			if err := conn.SetDeadline(time.Now().Add(loadPatience)); err != nil {
+				return err
+			}
+			if _, err := conn.Write(frame); err != nil {
+				return err
+			}
+			r.slowBatches.Add(1)
+			_, err := discardResponse(conn)
+			return err
+		}
+		process.Must(r.t, produce(frames[0]))
+		r.once("returning producer", func() error {
+			time.Sleep(300 * time.Millisecond) // until the other loads have taken the memory for requests
+			return produce(frames[1])
+		})
+	}
+}
+
 // flood sends tiny requests with acks=0, which only full sockets slow down.
 func (r *run) flood(connections int) {
 	_, err := r.admin().CreateTopic(r.t.Context(), 1, 1, nil, "flood")

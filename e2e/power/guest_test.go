@@ -18,8 +18,6 @@ import (
 	"kaas/internal/testkit/harness"
 )
 
-const commandTimeout = 3 * time.Minute
-
 // guest is a platform with one of Debian's kernels. QEMU emulates the processor, so that it needs no
 // KVM. The guest can reach nothing, and two ports of the loopback interface lead to its broker.
 type guest struct {
@@ -28,6 +26,9 @@ type guest struct {
 	fileSystem string
 	dir        string // with kernel and initrd
 
+	memoryMiB      int
+	commandTimeout time.Duration
+
 	qemu                 *process.Process // nil while it is off
 	shell                net.Conn
 	output               *bufio.Scanner
@@ -35,11 +36,13 @@ type guest struct {
 }
 
 // newGuest puts the broker and the static programs on the guest's PATH.
-func newGuest(t *testing.T, series, fileSystem string, programs ...string) *guest {
-	config := smallVolume(fileSystem)
+func newGuest(t *testing.T, series string, config clouddisk.Config, programs ...string) *guest {
 	config.ForGuest = true
-	g := &guest{t: t, volume: createVolume(t, config), fileSystem: fileSystem, dir: t.TempDir()}
-	script := exec.Command("./make-initrd", series, fileSystem, harness.Binary(t), g.dir)
+	g := &guest{
+		t: t, volume: createVolume(t, config), fileSystem: config.FileSystem, dir: t.TempDir(),
+		memoryMiB: 1024, commandTimeout: 3 * time.Minute,
+	}
+	script := exec.Command("./make-initrd", series, g.fileSystem, harness.Binary(t), g.dir)
 	script.Args = append(script.Args, programs...)
 	if output, err := script.CombinedOutput(); err != nil {
 		t.Fatalf("make-initrd: %v: %s", err, output)
@@ -74,7 +77,7 @@ func (g *guest) boot() {
 	must(t, err)
 	defer serial.Close()
 	g.address, g.httpAddress = harness.FreeAddress(t), harness.FreeAddress(t)
-	qemu, err := process.Start("", "qemu-system-x86_64", "-accel", "tcg", "-m", "1024",
+	qemu, err := process.Start("", "qemu-system-x86_64", "-accel", "tcg", "-m", fmt.Sprint(g.memoryMiB),
 		// QEMU 7.2's cmpxchg16b can corrupt the flags, and the guest's kernel then dies of a double fault.
 		"-cpu", "qemu64,-cx16",
 		"-nodefaults", "-display", "none", "-no-reboot",
@@ -115,7 +118,7 @@ func (g *guest) run(command string) string {
 
 func (g *guest) result(command string) string {
 	g.t.Helper()
-	must(g.t, g.shell.SetReadDeadline(time.Now().Add(commandTimeout)))
+	must(g.t, g.shell.SetReadDeadline(time.Now().Add(g.commandTimeout)))
 	var lines []string
 	for g.output.Scan() {
 		status, ended := strings.CutPrefix(g.output.Text(), "exit status ")

@@ -19,7 +19,7 @@ func forEachKernel(t *testing.T, test func(*testing.T, *guest)) {
 	for _, series := range kernels {
 		for _, fileSystem := range fileSystems {
 			t.Run(series+"-"+fileSystem, func(t *testing.T) {
-				test(t, newGuest(t, series, fileSystem))
+				test(t, newGuest(t, series, smallVolume(fileSystem)))
 			})
 		}
 	}

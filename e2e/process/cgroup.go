@@ -42,6 +42,10 @@ func MemoryCgroup(t *testing.T, limitBytes int64) *Cgroup {
 	if err := g.write(noSwapFile, 0); !errors.Is(err, os.ErrNotExist) {
 		Must(t, err)
 	}
+	if g.version1 {
+		// It counts the buffers of sockets only after their own limit has been written.
+		Must(t, g.write("memory.kmem.tcp.limit_in_bytes", -1))
+	}
 	return g
 }
 
@@ -72,27 +76,45 @@ func (g *Cgroup) AnonymousBytes() int64 {
 	return g.read("memory.stat", "anon ")
 }
 
-// ChargedBytes returns all that counts against the limit except the page cache: heaps and stacks,
-// and the kernel's page tables, inodes and other objects.
+// ChargedBytes returns all that counts against a limit of version 2, except the page cache: heaps
+// and stacks, the buffers of sockets, and the kernel's page tables, inodes and other objects.
 func (g *Cgroup) ChargedBytes() int64 {
 	g.t.Helper()
 	if g.version1 {
-		return g.AnonymousBytes() + g.read("memory.kmem.usage_in_bytes", "")
+		return g.AnonymousBytes() + g.read("memory.kmem.usage_in_bytes", "") + g.SocketBytes()
 	}
-	return g.read("memory.current", "") - g.read("memory.stat", "file ")
+	// One reading, because the page cache changes quickly. "kernel" needs Linux 5.18.
+	stat := g.readFile("memory.stat")
+	return g.number(stat, "anon ") + g.number(stat, "kernel ") + g.number(stat, "sock ")
 }
 
-// ChargesSockets reports whether ChargedBytes includes the buffers of sockets.
-func (g *Cgroup) ChargesSockets() bool { return !g.version1 }
+// SocketBytes returns what the kernel charges for the buffers of the group's sockets.
+func (g *Cgroup) SocketBytes() int64 {
+	g.t.Helper()
+	if g.version1 {
+		return g.read("memory.kmem.tcp.usage_in_bytes", "")
+	}
+	return g.read("memory.stat", "sock ")
+}
 
 // read returns the number on the line of a file that begins with prefix.
 func (g *Cgroup) read(name, prefix string) int64 {
 	g.t.Helper()
+	return g.number(g.readFile(name), prefix)
+}
+
+func (g *Cgroup) readFile(name string) []byte {
+	g.t.Helper()
 	text, err := os.ReadFile(filepath.Join(g.dir, name))
 	Must(g.t, err)
+	return text
+}
+
+func (g *Cgroup) number(text []byte, prefix string) int64 {
+	g.t.Helper()
 	line := regexp.MustCompile(`(?m)^` + prefix + `(\d+)$`).FindSubmatch(text)
 	if line == nil {
-		g.t.Fatalf("%s has no number after %q:\n%s", name, prefix, text)
+		g.t.Fatalf("no number follows %q in:\n%s", prefix, text)
 	}
 	bytes, err := strconv.ParseInt(string(line[1]), 10, 64)
 	Must(g.t, err)
