@@ -7,7 +7,7 @@ import "golang.org/x/sys/unix"
 // that were each widened in a quiet moment can fill all of theirs at once. So there are only as many
 // places as the Sockets share has usual buffers for.
 //
-// A narrow window costs a near peer some CPU time, but a distant one most of its rate. The last
+// A narrow window leaves a near peer tens of MB/s, but a distant one next to nothing. The last
 // quarter of the places is therefore for distant peers, and idle connections give up theirs for them.
 const widenedIdleMs = 10_000
 
