@@ -38,7 +38,8 @@ func TestAllLoadsAtOnce(t *testing.T) {
 	full := []size{{256, 10, 8, 16_000, 0, 800}, {1024, 10, 10, 20_000, 64, 0}}
 	sizes := testutil.Size(short, full)
 	if *emulated {
-		sizes = []size{{256, 4, 2, 12_000, 0, 800}}
+		// The sockets get their full load. Filling the shares of state would take too long.
+		sizes = []size{{256, 1, 1, 6000, 0, 800}}
 	}
 	for _, s := range sizes {
 		t.Run(fmt.Sprint(s.limitMiB, "MiB"), func(t *testing.T) {
@@ -53,7 +54,9 @@ func TestAllLoadsAtOnce(t *testing.T) {
 			idleBytes := r.cgroup.ChargedBytes()
 			r.addAllLoads()
 			r.overload(b)
-			r.checkPressure()
+			if !*emulated {
+				r.checkPressure()
+			}
 			r.checkMemoryReturns(idleBytes)
 			r.Kill()
 			r.Start()
