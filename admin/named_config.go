@@ -122,6 +122,9 @@ func (a *Admin) alterNamedOnce(ctx context.Context, r *codec.Request, k *namedKi
 		}
 		return fail(code, "%s", err)
 	}
+	if denied := a.vetDeadLetterTopic(r, have, want); denied != nil {
+		return denied
+	}
 	if denied := a.vetNamed(r, k, validateOnly, metadata, name, have, want); denied != nil {
 		return denied
 	}

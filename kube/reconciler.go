@@ -7,6 +7,7 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -278,7 +279,7 @@ func (r *Reconciler) holdsTopic(topic *meta.KafkaTopic) bool {
 	}
 	for _, resource := range r.byID[topic.Status.TopicID] {
 		other := r.topics[resource]
-		if other == nil || other.Metadata.Name == topic.Metadata.Name {
+		if other == nil || !competeForID(topic, other) {
 			continue
 		}
 		if meta.CompareAge(other, topic) < 0 {
@@ -286,6 +287,14 @@ func (r *Reconciler) holdsTopic(topic *meta.KafkaTopic) bool {
 		}
 	}
 	return true
+}
+
+// competeForID reports whether only one of two resources may have a topic id. A team can write any id into
+// its status or annotation, so different topics of different namespaces take nothing from each other. The
+// brokers know whose records have the id, and do not serve the other.
+func competeForID(a, b *meta.KafkaTopic) bool {
+	sameNamespace := path.Dir(a.Metadata.Name) == path.Dir(b.Metadata.Name) // the store's names are namespace/name
+	return a.Metadata.Name != b.Metadata.Name && (sameNamespace || a.ClaimedName() == b.ClaimedName())
 }
 
 // write queues a status that changed. The state has it at once, so that what is

@@ -92,7 +92,7 @@ func (r *Reconciler) acceptWithID(topic *meta.KafkaTopic, inForce meta.KafkaTopi
 		return r.accept(topic, inForce, meta.ZeroUUID)
 	}
 	for _, other := range r.byID[id] {
-		if other != topic.Metadata.Name {
+		if competeForID(topic, r.topics[other]) {
 			r.retry[topic.ClaimedName()] = true // no event of this name tells that the id is free
 			return inForce, &refusal{"TopicIDConflict", fmt.Sprintf("the annotation %s asks for the id of KafkaTopic %s; remove the annotation", meta.TopicIDAnnotation, other)}
 		}

@@ -88,10 +88,10 @@ func TestUnwatchedNamespaceDeletesNothing(t *testing.T) {
 	const binding = "kaas"
 	c.run("--namespace", shop, "create", "role", binding, "--verb=*", "--resource=kafkatopics,kafkatopics/status,kafkausers,kafkaschemas,secrets")
 	watch := func(namespaces string) {
-		d.Overrides = []string{"kubernetes.watch.namespaces=" + namespaces}
+		d.Overrides = []string{"kubernetes.watch.namespaces=" + namespaces, "kubernetes.namespace.prefixes=" + shop + ":orders"}
 		d.crashBroker()
 		d.removeOperator()
-		d.StartOperator("--override", d.Overrides[0], d.first.ConfigFile())
+		d.StartOperator("--override", d.Overrides[0], "--override", d.Overrides[1], d.first.ConfigFile())
 	}
 	addNamespace := func() {
 		c.run("--namespace", shop, "create", "rolebinding", binding, "--role="+binding,

@@ -21,6 +21,7 @@ import (
 	"kaas/internal/cluster/controller"
 	"kaas/internal/cluster/lifecycle"
 	"kaas/internal/cluster/sharedvolume"
+	"kaas/internal/k8s/prefixes"
 	"kaas/internal/k8s/resourcecache"
 	"kaas/kube/filestore"
 	"kaas/logstore/layout"
@@ -47,6 +48,7 @@ type topicsOptions struct {
 	self      *sharedvolume.Incarnation
 	upstream  meta.ResourceStore
 	namespace string
+	prefixes  *prefixes.Rule
 	// changed is told that WantedTopics has a new result. It must not block.
 	changed func()
 }
@@ -85,6 +87,13 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 		Survivor:              survivor,
 		SaveMissing:           newMissingSaver(home, o.self.CacheDir, s.logger).save,
 		IsController:          func() bool { return o.pool.Log().Current().Controller == s.config.NodeID },
+		Prefixes:              o.prefixes,
+		NameOf: func(id meta.UUID) string {
+			if topic := o.pool.Log().Current().Topics[id]; topic != nil {
+				return topic.Name
+			}
+			return ""
+		},
 	})
 	if err != nil {
 		return resourceSetup{}, err

@@ -18,6 +18,7 @@ import (
 	"kaas/internal/cluster/membership"
 	"kaas/internal/cluster/peer"
 	"kaas/internal/cluster/sharedvolume"
+	"kaas/internal/k8s/prefixes"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 	"kaas/meta"
@@ -61,6 +62,9 @@ func (s *Server) Ended() <-chan error { return s.ended }
 // prepareStore opens the volumes and enters this broker into the assignment.
 func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logstore.Options) (err error) {
 	cfg := m.config
+	if m.prefixes, err = prefixes.New(cfg, m.client.Namespace()); err != nil {
+		return err
+	}
 	i := &incarnation{nodeID: cfg.NodeID, logger: s.logger, ended: s.ended}
 	unverified, err := m.openPool(ctx, s, i)
 	if err != nil {

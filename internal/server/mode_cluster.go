@@ -12,6 +12,8 @@ import (
 	"kaas/auth"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/lineage"
+	"kaas/internal/k8s/prefixes"
+	"kaas/internal/k8s/resourcecache"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
@@ -35,6 +37,8 @@ type clusterMode struct {
 	// incarnation is set by prepareStore. It has the pool, the assignment log and this broker's id in it.
 	incarnation *incarnation
 	topics      clusterTopics
+	// prefixes is set by prepareStore, before it touches the volume.
+	prefixes *prefixes.Rule
 }
 
 func (m *clusterMode) logDirs() (dirs []string, inMemory bool) { return m.config.LogDirs, false }
@@ -49,8 +53,9 @@ func (m *clusterMode) openResources(ctx context.Context, s *Server) (_ resourceS
 	}
 	setup, err := m.topics.open(ctx, s, topicsOptions{
 		pool: m.incarnation.pool, self: m.incarnation.Incarnation, upstream: store, namespace: m.client.Namespace(), changed: s.wantedTopicsChanged,
+		prefixes: m.prefixes,
 	})
-	setup.wantedTopics, setup.networkStarted = &m.topics, func() { m.startBackground(s) }
+	setup.wantedTopics, setup.networkStarted = &m.topics, func() { m.startBackground(s, store) }
 	return setup, err
 }
 
@@ -66,7 +71,11 @@ func (m *clusterMode) openStore(s *Server) (meta.ResourceStore, error) {
 	return store, nil
 }
 
-func (m *clusterMode) startBackground(s *Server) {
+func (m *clusterMode) startBackground(s *Server, store meta.ResourceStore) {
+	if remote, ok := store.(resourcecache.RemoteStore); ok {
+		stop := remote.ReportRefusedSchemas(s.appliesManifests)
+		s.onStop("the status of refused schemas", func(context.Context) error { stop(); return nil })
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { createInternalTopics(ctx, s) })

@@ -6,6 +6,9 @@ func TestKubernetesKeys(t *testing.T) {
 	for override, valid := range map[string]bool{
 		"kubernetes.cluster.name=blue-1": true, "kubernetes.cluster.name=Blue": false, "kubernetes.cluster.name=a.b": false, "kubernetes.cluster.name=a-": false,
 		"kubernetes.watch.namespaces=a, b": true, "kubernetes.watch.namespaces=*": true, "kubernetes.watch.namespaces=team-*": false,
+		"kubernetes.namespace.prefixes=a:payments, a:billing.,*:{namespace}.": true, "kubernetes.namespace.prefixes=a:*,*:system:serviceaccount:{namespace}:": true,
+		"kubernetes.namespace.prefixes=a": false, "kubernetes.namespace.prefixes=a:": false, "kubernetes.namespace.prefixes=:a": false, "kubernetes.namespace.prefixes=a: b": false,
+		"kubernetes.namespace.prefixes=a:pay*": false, "kubernetes.namespace.prefixes=team-*:a": false, "kubernetes.namespace.prefixes=*:{ns}.": false,
 	} {
 		if _, _, err := LoadBroker(nil, nil, []string{override}); (err == nil) != valid {
 			t.Errorf("%s: %v", override, err)

@@ -108,7 +108,7 @@ func newInstallationIn(t *testing.T, env *kubeenv.Env, name, namespace string, o
 			Settings: []string{
 				"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 				"super.users=User:ANONYMOUS", "connection.failed.authentication.delay.ms=0",
-				"kubernetes.watch.namespaces=" + strings.Join(others, ","),
+				"kubernetes.watch.namespaces=" + strings.Join(others, ","), "kubernetes.namespace.prefixes=*:alice,*:bob",
 			},
 			Probe: (*harness.Broker).Listens,
 		},

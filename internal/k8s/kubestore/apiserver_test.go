@@ -134,11 +134,11 @@ func TestOtherNamespaces(t *testing.T) {
 	for _, in := range []namespace{n, shop, ignored} {
 		in.apply(manifest(meta.KindTopic, "name: a, "+label) + manifest(meta.KindBrokerConfig, "name: c, "+label))
 	}
-	all := n.open("kubernetes.cluster.name=wide", "kubernetes.watch.namespaces=*")
+	all := n.open("kubernetes.cluster.name=wide", "kubernetes.watch.namespaces=*", "kubernetes.namespace.prefixes=*:*")
 	n.wantList(all, meta.KindTopic, "a=a", shop.name+"/a=a", ignored.name+"/a=a")
 	n.wantList(all, meta.KindBrokerConfig, "c=")
 
-	store, name := n.open("kubernetes.cluster.name=wide", "kubernetes.watch.namespaces="+shop.name), shop.name+"/a"
+	store, name := n.open("kubernetes.cluster.name=wide", "kubernetes.watch.namespaces="+shop.name, "kubernetes.namespace.prefixes=*:a"), shop.name+"/a"
 	n.wantList(store, meta.KindTopic, "a=a", name+"=a")
 	object, err := store.Get(t.Context(), meta.KindTopic, name)
 	testutil.Must(t, err)

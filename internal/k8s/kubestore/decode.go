@@ -25,6 +25,8 @@ type item struct {
 	object meta.Object
 	// ours is false for an object of another cluster, and for one that waits for a finalizer.
 	ours bool
+	// refused is set for an object that would be ours but for kubernetes.namespace.prefixes.
+	refused bool
 	// size is the length of the JSON, as an estimate of memory.
 	size int
 	// problems name the fields that could not be decoded.
@@ -96,6 +98,8 @@ func (s scope) decode(kind meta.Kind, text []byte) (*item, error) {
 		metadata.Name = s.storeName(metadata.Namespace, metadata.Name)
 	}
 	*decoded.object.Meta() = metadata
+	decoded.refused = decoded.ours && s.rule.Confine(decoded.object) != nil
+	decoded.ours = decoded.ours && decoded.refused == s.onlyRefused
 	return decoded, nil
 }
 

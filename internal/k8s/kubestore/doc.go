@@ -8,7 +8,8 @@
 // watch. Open watches stay open during an outage and get the difference afterwards.
 //
 // An object belongs to the store if its label kaas.io/cluster fits and it has no
-// deletionTimestamp. All others do not exist for the store and are never written.
+// deletionTimestamp, unless its namespace may not use its name (see refused.go). All others do not
+// exist for the store and are never written.
 //
 // In the store, an object of the cluster's own namespace has its plain name, and any other is
 // called namespace/name. Create may choose another name than the one it was given; see names.go.

@@ -43,7 +43,7 @@ func (s *Store) Survivor(ctx context.Context, last meta.Object) (meta.Object, er
 		return nil, err
 	}
 	now := found.object.Meta()
-	awaitsFinalizer := !found.ours && s.scope.selects(at.kind, now.Labels)
+	awaitsFinalizer := !found.ours && !found.refused && s.scope.selects(at.kind, now.Labels)
 	if now.UID != last.Meta().UID || awaitsFinalizer {
 		return nil, nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"kaas/internal/k8s/prefixes"
 	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
@@ -71,6 +72,9 @@ type scope struct {
 	cluster   string   // "" takes the objects without ClusterLabel
 	namespace string   // the cluster's own
 	others    []string // kubernetes.watch.namespaces
+	rule      *prefixes.Rule
+	// onlyRefused takes the objects that rule refuses, in place of all others.
+	onlyRefused bool
 }
 
 // namespacesOf returns the namespaces to watch.

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"kaas/internal/k8s/kubeclient"
+	"kaas/internal/k8s/prefixes"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -50,17 +51,28 @@ var (
 
 // Open returns a store without contacting the API server.
 func Open(o Options) (*Store, error) {
+	rule, err := prefixes.New(o.Config, o.Client.Namespace)
+	if err != nil {
+		return nil, err
+	}
 	// The dynamic client is not used: it would build a tree of maps for every object.
 	api, err := rest.UnversionedRESTClientForConfigAndClient(dynamic.ConfigFor(o.Client.Config), o.Client.HTTP)
 	if err != nil {
 		return nil, fmt.Errorf("cannot set up the Kubernetes resource store: %w", err)
 	}
 	s := &Store{
-		api: api, config: o.Config, logger: o.Logger, caches: make(map[meta.Kind]*kindCache),
-		scope: scope{cluster: o.Config.KubernetesClusterName, namespace: o.Client.Namespace, others: o.Config.KubernetesWatchNamespaces},
+		api: api, config: o.Config, logger: o.Logger,
+		scope: scope{cluster: o.Config.KubernetesClusterName, namespace: o.Client.Namespace, others: o.Config.KubernetesWatchNamespaces, rule: rule},
 	}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.init()
 	return s, nil
+}
+
+func (s *Store) init() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.caches = make(map[meta.Kind]*kindCache)
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 }
 
 // Close ends the reflectors and all watches. It always returns nil.

@@ -49,6 +49,7 @@ func (s *Store) do(ctx context.Context, at location, request *rest.Request) (*it
 // preferredName and fallbackName. An object with a namespace came from a store before, as one
 // from the trash did, and keeps its name if that is free.
 func (s *Store) Create(ctx context.Context, object meta.Object) (meta.Object, error) {
+	object = s.scope.rehomed(object)
 	given, err := s.scope.locate(object.ResourceKind(), object.Meta().Name)
 	if err != nil {
 		return nil, err
@@ -84,7 +85,7 @@ func (s *Store) createAt(ctx context.Context, at location, givenName string, obj
 	for attempt := 1; ; attempt++ {
 		created, err := s.do(ctx, at, s.api.Post().AbsPath(at.collection().path()).Body(body))
 		switch {
-		case err == nil && !created.ours:
+		case err == nil && !created.ours && !created.refused:
 			return nil, false, &meta.DeniedError{Message: fmt.Sprintf("an admission policy changed the label %s of %s, so this cluster does not see it", ClusterLabel, at)}
 		case err == nil:
 			return created.object, false, nil
@@ -92,6 +93,9 @@ func (s *Store) createAt(ctx context.Context, at location, givenName string, obj
 			return nil, false, err
 		}
 		holder, getErr := s.do(ctx, at, s.api.Get().AbsPath(at.path()))
+		if getErr == nil && holder.refused && kafkaName(holder.object) == kafkaName(object) {
+			return holder.object, false, nil // a restore is repeated, and no list has shown it this one
+		}
 		if getErr == nil {
 			return nil, !holder.ours || at.name != givenName && kafkaName(holder.object) != kafkaName(object), err
 		}
@@ -173,6 +177,10 @@ func (s *Store) Update(ctx context.Context, object meta.Object) (updated meta.Ob
 	at, err := s.existing(object.ResourceKind(), object.Meta().Name)
 	if err != nil {
 		return nil, err
+	}
+	if err := s.scope.rule.Check(object); err != nil {
+		return nil, &meta.DeniedError{Message: fmt.Sprintf("%s is not changed: %v. Move it to namespace %s to give it more",
+			at, err, s.scope.namespace)}
 	}
 	object = object.Clone()
 	if at.kind != meta.KindSecret {

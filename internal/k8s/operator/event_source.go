@@ -26,6 +26,8 @@ type eventSource struct {
 	loops  []*listwatch.Loop
 	locate func(meta.Object) (namespace, name string)
 	report func(notice)
+	// refused is nil, or watches the resources that the store leaves out. collect counts them too.
+	refused *eventSource
 
 	mu sync.Mutex
 	// seen is by UID.
@@ -133,17 +135,24 @@ func readinessOf(object meta.Object) readiness {
 	return r
 }
 
-// collect reports kaas_resources.
-func (s *eventSource) collect(add obs.Add) {
-	counts := make(map[readiness]int)
+func (s *eventSource) count(counts map[readiness]int) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, r := range s.seen {
 		if r.status != "True" && r.status != "False" {
 			r.status = "Unknown"
 		}
 		counts[readiness{kind: r.kind, status: r.status}]++
 	}
-	s.mu.Unlock()
+}
+
+// collect reports kaas_resources.
+func (s *eventSource) collect(add obs.Add) {
+	counts := make(map[readiness]int)
+	s.count(counts)
+	if s.refused != nil {
+		s.refused.count(counts)
+	}
 	for _, kind := range kinds.All() {
 		for _, status := range []string{"True", "False", "Unknown"} {
 			add("kaas_resources", float64(counts[readiness{kind: kind, status: status}]), string(kind), status)

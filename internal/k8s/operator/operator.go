@@ -20,6 +20,7 @@ import (
 	"kaas/internal/k8s/election"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/k8s/kubestore"
+	"kaas/internal/k8s/prefixes"
 	"kaas/internal/k8s/userkeys"
 	"kaas/internal/server"
 	"kaas/internal/service/profiler"
@@ -53,6 +54,9 @@ type Operator struct {
 
 // New returns an operator that does nothing until Run.
 func New(o Options) (*Operator, error) {
+	if _, err := prefixes.New(o.Config, o.Client.Namespace); err != nil {
+		return nil, err
+	}
 	host, err := os.Hostname()
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the host name: %w", err)
@@ -147,6 +151,11 @@ func (o *Operator) reconcile(ctx context.Context, client *kubeclient.Client, top
 		return err
 	}
 	defer events.stop()
+	refused := store.Refused()
+	if refused != nil {
+		defer func() { err = errors.Join(err, refused.Close()) }()
+		defer reportRefusals(refused, events, o.logger)()
+	}
 	o.events.Store(events)
 	defer o.events.Store(nil)
 
@@ -158,9 +167,13 @@ func (o *Operator) reconcile(ctx context.Context, client *kubeclient.Client, top
 		BrokerShareBytes: func() int64 { return memory.shareBytes(ctx) },
 	})
 	reconcilers.AllBrokers = true
-	reconcilers.Passwords = userkeys.NewKeeper(userkeys.Options{
+	keeper := userkeys.NewKeeper(userkeys.Options{
 		Client: client, ClusterName: o.config.KubernetesClusterName, Namespaces: o.config.KubernetesWatchNamespaces, Logger: o.logger,
 	})
+	reconcilers.Passwords = keeper
+	if refused != nil {
+		reconcilers.Passwords = keepKeysOfRefused(ctx, keeper, refused, o.logger)
+	}
 	if err := reconcilers.Start(ctx); err != nil {
 		return err
 	}

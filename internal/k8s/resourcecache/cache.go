@@ -13,6 +13,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/pace"
 	"kaas/internal/base/vfs"
+	"kaas/internal/k8s/prefixes"
 	"kaas/internal/service/kinds"
 	"kaas/internal/service/listwatch"
 	"kaas/meta"
@@ -92,6 +93,10 @@ type Options struct {
 	SaveMissing func(kind meta.Kind, objects []meta.Object)
 	// IsController reports whether this broker is the one that writes meta.NotServedAnnotation.
 	IsController func() bool
+	// Prefixes is the rule that the upstream store applies. The file may be from a time with another.
+	Prefixes *prefixes.Rule
+	// NameOf returns the name of the topic that has this id on the volume, or "".
+	NameOf func(id meta.UUID) string
 }
 
 // Cache is a meta.ResourceStore. List and Watch show what the broker is to serve, and work without
@@ -180,6 +185,7 @@ func (c *Cache) load() error {
 	if c.warm = c.file.exists; !c.warm {
 		c.expectStandaloneConfigs()
 	}
+	c.confineObjects()
 	c.loadTopics()
 
 	c.mu.Lock()

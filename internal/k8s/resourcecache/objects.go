@@ -25,6 +25,27 @@ func sameVersion(a, b meta.Object) bool {
 	return x.UID == y.UID && x.ResourceVersion == y.ResourceVersion && x.Generation == y.Generation
 }
 
+// confineObjects applies today's prefixes to what the file has, for a start without the API server.
+// +checklocks:c.writeMu
+func (c *Cache) confineObjects() {
+	for k, e := range c.file.entries {
+		if k.Kind == meta.KindTopic || c.options.Prefixes.Check(e.object) == nil {
+			continue
+		}
+		confined := entry{object: e.object.Clone()}
+		if c.options.Prefixes.Confine(confined.object) != nil {
+			confined = entry{}
+		}
+		c.file.set(k, confined)
+	}
+}
+
+// mayLackACLs reports a user from whose version other prefixes would take other ACLs, or none.
+func mayLackACLs(object meta.Object) bool {
+	user, ok := object.(*meta.KafkaUser)
+	return ok && len(user.Spec.Unresolved) > 0
+}
+
 // +checklocks:c.writeMu
 func (c *Cache) syncObjects(kind meta.Kind, objects []meta.Object) {
 	var events []meta.Event
@@ -98,7 +119,7 @@ func (c *Cache) objectChanges(kind meta.Kind, event meta.Event, why cause) []cha
 		}
 		return []change{{key: k}}
 	}
-	if old != nil && sameVersion(old, event.Object) || c.keepsDefaults(event.Object) {
+	if old != nil && sameVersion(old, event.Object) && !mayLackACLs(old) || c.keepsDefaults(event.Object) {
 		return nil
 	}
 	if config, ok := event.Object.(*meta.KafkaBrokerConfig); ok && len(config.LiteralPasswords()) > 0 {

@@ -16,6 +16,8 @@ type RemoteStore interface {
 	Predates(meta.Object) bool
 	// Survivor is the function for Options.Survivor.
 	Survivor(ctx context.Context, last meta.Object) (meta.Object, error)
+	// ReportRefusedSchemas writes, while inCharge, the status of the KafkaSchemas that the store hides.
+	ReportRefusedSchemas(inCharge func() bool) (stop func())
 	Close() error
 }
 

@@ -342,6 +342,11 @@ func (c *Cache) whyItStays(cached, claim *meta.KafkaTopic) (string, *request) {
 	reason := ""
 	if meta.IsInternalTopicName(name) {
 		reason = "it is an internal topic"
+	} else if err := c.options.Prefixes.Check(cached); err != nil {
+		// The upstream store hides that resource, and its deletion must not touch another team's name.
+		if reason = err.Error(); claim == nil {
+			return fmt.Sprintf("it is served as before (%s); declare it in a namespace that may use the name", reason), nil
+		}
 	} else if e := c.file.entries[topicKey(name)]; e.cause == causeLost && c.options.Volume.HasData(name, data.id) {
 		if reason = "Kubernetes has lost its resource"; claim == nil {
 			return c.awaitManifest(cached, e.at)
@@ -401,6 +406,8 @@ func (c *Cache) whyItWaits(d *decisions, name string, claim *meta.KafkaTopic) (s
 	owner, trashed := c.topics.owners[id], volume.Trashed(id)
 	if trashed != nil {
 		owner = trashed.Status.TopicName
+	} else if owner == "" && c.options.NameOf != nil { // this cache may not have that topic yet
+		owner = c.options.NameOf(id)
 	}
 	reason := ""
 	switch {
