@@ -86,7 +86,9 @@ func (c *call) sendWithStatus(status int, own []byte, shared ...[]byte) {
 	}
 	end := c.begin(length)
 	defer end()
-	c.w.WriteHeader(status)
+	if status != http.StatusOK {
+		c.w.WriteHeader(status)
+	}
 	connected := write(c.w, own)
 	for _, part := range shared {
 		connected = connected && write(c.w, part)

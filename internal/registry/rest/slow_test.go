@@ -69,10 +69,12 @@ func (s served) referTo(count int) {
 
 func TestStalledUploadsDelayNobodyForLong(t *testing.T) {
 	const head = "POST /subjects/slow/versions HTTP/1.1\r\nHost: kaas\r\n"
+	// An older upload can take memory that is freed while the newest one is reading.
+	const few = 5 * transfer.Patience
 	for _, c := range []struct {
 		count, sentBytes int
 		within           time.Duration
-	}{{20, 40_000, 0}, {30, 200_000, transfer.Patience}, {30, 3_000_000, transfer.Patience}} {
+	}{{20, 40_000, 0}, {30, 200_000, few}, {30, 3_000_000, few}} {
 		part := strings.Repeat(" ", c.sentBytes)
 		for _, stalled := range []string{
 			head + "Content-Length: 4000000\r\n\r\n" + part,

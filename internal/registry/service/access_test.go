@@ -191,10 +191,12 @@ func TestAListByAliasNeedsBothNames(t *testing.T) {
 	s, _, _ := guarded(t)
 	testutil.Must(t, s.SetConfig(t.Context(), trusted, "alias", state.Patch{"alias": json.RawMessage(`"secret-value"`)}))
 	for rights, want := range map[string]int{"DESCRIBE:alias": 0, "DESCRIBE:secret": 0, "DESCRIBE:alias DESCRIBE:secret": 1} {
-		versions, aliases, err := s.SchemasWithAliases(t.Context(), with(rights), "alias", service.Live, false)
+		response := s.NewResponse()
+		versions, aliases, err := response.SchemasWithAliases(t.Context(), with(rights), "alias", service.Live, false)
 		testutil.Must(t, err)
 		expect(t, want, len(slices.Collect(versions)))
 		expect(t, want, len(aliases))
+		response.Close()
 	}
 }
 
