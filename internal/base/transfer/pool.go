@@ -34,6 +34,10 @@ type Pool struct {
 	usedBytes int64
 	// +checklocks:mu
 	beyond *Hold
+	// next is the newest Hold that has had to wait, or nil. It follows the one beyond the limit, even
+	// if it has got a little memory and is not waiting at that moment.
+	// +checklocks:mu
+	next *Hold
 	// waiting has the newest Hold first.
 	// +checklocks:mu
 	waiting []*waiter
@@ -103,6 +107,9 @@ func (h *Hold) GrowTo(ctx context.Context, totalBytes int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.waiting = slices.DeleteFunc(p.waiting, func(other *waiter) bool { return other == w })
+	if p.next == h {
+		p.next = nil
+	}
 	p.share.CountRefusal()
 	return ctx.Err()
 }
@@ -122,6 +129,13 @@ func (h *Hold) Release() {
 	}
 	p.share.ReleaseWork(h.bytes)
 	h.bytes = 0
+	if p.next == h {
+		p.next = nil
+	}
+	if p.beyond == nil && p.next != nil && len(p.waiting) > 0 {
+		p.beyond = p.next
+		p.usedBytes -= p.next.bytes
+	}
 	p.grant()
 }
 
@@ -130,6 +144,9 @@ func (p *Pool) growOrQueue(h *Hold, totalBytes int64) *waiter {
 	defer p.mu.Unlock()
 	if p.grow(h, totalBytes) {
 		return nil
+	}
+	if p.next == nil || h.number > p.next.number {
+		p.next = h
 	}
 	w := &waiter{hold: h, bytes: totalBytes, granted: make(chan struct{})}
 	at, _ := slices.BinarySearchFunc(p.waiting, h.number, func(other *waiter, number int64) int {

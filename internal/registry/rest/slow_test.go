@@ -69,7 +69,7 @@ func (s served) referTo(count int) {
 
 func TestStalledUploadsDelayNobodyForLong(t *testing.T) {
 	const head = "POST /subjects/slow/versions HTTP/1.1\r\nHost: kaas\r\n"
-	// An older upload can take memory that is freed while the newest one is reading.
+	// In the order of arrival, it would take thirty rounds.
 	const few = 5 * transfer.Patience
 	for _, c := range []struct {
 		count, sentBytes int
@@ -115,13 +115,19 @@ func TestATricklingUploadLosesOnlyMemoryThatIsNeeded(t *testing.T) {
 		if status, body, err := pipehttp.Receive(trickle(s, request)); status != http.StatusOK {
 			t.Errorf("alone: status %d: %v %s", status, err, body)
 		}
-		first := trickle(s, request)
-		synctest.Wait()
-		for range 3 {
-			trickle(s, request)
+		var uploads []net.Conn
+		for range 4 {
+			uploads = append(uploads, trickle(s, request))
+			synctest.Wait()
 		}
-		if status, body, err := pipehttp.Receive(first); status != http.StatusRequestTimeout {
-			t.Errorf("beside others: status %d: %v %s", status, err, body)
+		statuses := map[int]int{}
+		for _, conn := range uploads {
+			status, _, err := pipehttp.Receive(conn)
+			testutil.Must(t, err)
+			statuses[status]++
+		}
+		if statuses[http.StatusRequestTimeout] == 0 || statuses[http.StatusOK] == 0 || len(statuses) != 2 {
+			t.Errorf("beside each other, the statuses are %v", statuses)
 		}
 	})
 }
