@@ -50,6 +50,7 @@ func TestAllLoadsAtOnce(t *testing.T) {
 			if s.eventLoops > 0 && !strings.Contains(r.LatestLog(), fmt.Sprintf(`"eventLoops":%d,`, s.eventLoops)) {
 				t.Fatalf("the broker does not run %d event loops", s.eventLoops)
 			}
+			r.schemaClients()
 			b := r.newBystander()
 			idleBytes := r.cgroup.ChargedBytes()
 			r.addAllLoads()
