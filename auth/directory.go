@@ -316,13 +316,15 @@ func dropAccepted(refused, old *User) {
 }
 
 func withoutSpec(object *meta.KafkaUser) *meta.KafkaUser {
-	return &meta.KafkaUser{Metadata: object.Metadata, Spec: meta.KafkaUserSpec{Unresolved: object.Spec.Unresolved}}
+	spec := meta.KafkaUserSpec{UserName: object.Spec.UserName, Unresolved: object.Spec.Unresolved}
+	return &meta.KafkaUser{Metadata: object.Metadata, Spec: spec}
 }
 
 // sameSpec compares two versions of a resource. An annotation can change Spec.Unresolved, and in
-// Kubernetes that does not raise the generation.
+// Kubernetes that does not raise the generation. Nor does a Spec.UserName that the store fills in.
 func sameSpec(a, b *meta.KafkaUser) bool {
-	return a.Metadata.Generation == b.Metadata.Generation && a.Metadata.Generation != 0 && slices.Equal(a.Spec.Unresolved, b.Spec.Unresolved)
+	return a.Metadata.Generation == b.Metadata.Generation && a.Metadata.Generation != 0 &&
+		a.Spec.UserName == b.Spec.UserName && slices.Equal(a.Spec.Unresolved, b.Spec.Unresolved)
 }
 
 // publish makes and stores the next set.

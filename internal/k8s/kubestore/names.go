@@ -152,9 +152,15 @@ func (s scope) fallbackName(at location) string {
 
 // pinKafkaName makes the object's name in Kafka independent of metadata.name.
 func pinKafkaName(object meta.Object, name string) {
-	if field := kinds.PartsOf(object).KafkaName; field != nil && *field == "" {
-		*field = name
+	field := kinds.PartsOf(object).KafkaName
+	if field == nil || *field != "" {
+		return
 	}
+	if user, ok := object.(*meta.KafkaUser); ok { // that of a certificate begins with CN=
+		named := meta.KafkaUser{Metadata: meta.ObjectMeta{Name: name}, Spec: user.Spec}
+		name = named.KafkaName()
+	}
+	*field = name
 }
 
 func kafkaName(object meta.Object) string {

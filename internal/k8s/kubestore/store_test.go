@@ -194,3 +194,21 @@ func TestBatchEndsAfterATimeout(t *testing.T) {
 		t.Errorf("%d writes were sent; the last error is %v", len(sent), errs[len(errs)-1])
 	}
 }
+
+func TestPrincipalIsTheSameInEveryNamespace(t *testing.T) {
+	for spec, want := range map[string]string{
+		`{"authentication":{"type":"tls"}}`:                        "CN=billing",
+		`{"authentication":{"type":"tls-external"}}`:               "CN=billing",
+		`{"authentication":{"type":"tls"},"userName":"CN=b,O=us"}`: "CN=b,O=us",
+		`{"authentication":{"type":"scram-sha-512"}}`:              "billing",
+	} {
+		for _, namespace := range []string{"home", "shop"} {
+			const format = `{"metadata":{"namespace":%q,"name":"billing","resourceVersion":"1"},"spec":%s}`
+			decoded, err := home.decode(meta.KindUser, fmt.Appendf(nil, format, namespace, spec))
+			testutil.Must(t, err)
+			if got := kafkaName(decoded.object); got != want {
+				t.Errorf("%s in the namespace %s is %q, want %q", spec, namespace, got, want)
+			}
+		}
+	}
+}

@@ -40,10 +40,11 @@ func (c *Cache) confineObjects() {
 	}
 }
 
-// mayLackACLs reports a user from whose version other prefixes would take other ACLs, or none.
-func mayLackACLs(object meta.Object) bool {
-	user, ok := object.(*meta.KafkaUser)
-	return ok && len(user.Spec.Unresolved) > 0
+// mayDiffer reports whether one version of a user may have been decoded in two ways. Other prefixes
+// take other ACLs from it, and a file of v0.6.0 lacks the CN= of a watched namespace's certificate.
+func mayDiffer(saved, now meta.Object) bool {
+	user, ok := saved.(*meta.KafkaUser)
+	return ok && (len(user.Spec.Unresolved) > 0 || user.KafkaName() != now.(*meta.KafkaUser).KafkaName())
 }
 
 // +checklocks:c.writeMu
@@ -119,7 +120,7 @@ func (c *Cache) objectChanges(kind meta.Kind, event meta.Event, why cause) []cha
 		}
 		return []change{{key: k}}
 	}
-	if old != nil && sameVersion(old, event.Object) && !mayLackACLs(old) || c.keepsDefaults(event.Object) {
+	if old != nil && sameVersion(old, event.Object) && !mayDiffer(old, event.Object) || c.keepsDefaults(event.Object) {
 		return nil
 	}
 	if config, ok := event.Object.(*meta.KafkaBrokerConfig); ok && len(config.LiteralPasswords()) > 0 {
