@@ -117,7 +117,7 @@ spec:
                     - required:
                       - sha256
                     description: SCRAM keys derived from the password (RFC 5802).
-                      Written by kaas and by admin requests.
+                      Written by admin requests.
                     properties:
                       iterations:
                         minimum: 4096
@@ -370,7 +370,8 @@ spec:
                 format: int64
                 type: integer
               passwordCheck:
-                description: Used to detect changes to the password in the Secret.
+                description: The SCRAM keys of the password in the Secret. Only a
+                  standalone broker writes them.
                 properties:
                   iterations:
                     minimum: 4096
@@ -418,6 +419,13 @@ spec:
                     format: byte
                     maxLength: 88
                     minLength: 88
+                    type: string
+                  strict:
+                    description: Keys in the spec count only if a later admin request
+                      set them.
+                    type: boolean
+                  uid:
+                    description: The user for which the keys were derived.
                     type: string
                 required:
                 - iterations
