@@ -187,9 +187,10 @@ func (r *run) addAllLoads() {
 func (r *run) overload(b *bystander) {
 	r.repeat("bystander", 20*time.Millisecond, b.round)
 	r.repeat("probe", 200*time.Millisecond, r.probe)
-	var peakBytes, socketBytes int64
+	var peakBytes, anonymousBytes, socketBytes int64
 	r.repeat("memory", 100*time.Millisecond, func() error {
 		peakBytes = max(peakBytes, r.cgroup.ChargedBytes())
+		anonymousBytes = max(anonymousBytes, r.cgroup.AnonymousBytes())
 		socketBytes = max(socketBytes, r.cgroup.SocketBytes())
 		return nil
 	})
@@ -205,7 +206,7 @@ func (r *run) overload(b *bystander) {
 	r.repeating.Wait()
 	r.t.Logf("%.0f s with %d connections: at most %d MiB; the bystander's slowest of %d rounds took %v",
 		time.Since(started).Seconds(), len(r.connections), peakBytes>>20, b.acked, b.slowest)
-	r.t.Logf("sockets held at most %d MiB", socketBytes>>20)
+	r.t.Logf("the process held at most %d MiB, and sockets %d MiB", anonymousBytes>>20, socketBytes>>20)
 	if peakBytes > r.limitMiB<<20 {
 		r.t.Error("heap, kernel and sockets together exceed the limit")
 	}

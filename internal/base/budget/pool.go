@@ -35,6 +35,7 @@ type pool struct {
 	workBytes   int64 // for one share of work
 	heapBytes   int64 // the target of the garbage collector
 	kernelBytes int64 // beside the heap and a little page cache
+	marginBytes int64 // see Budget.KernelLoanBytes
 	// assuredRequestBytes is the size of a request for which state leaves room.
 	assuredRequestBytes int64
 	// loopBytes is what event loops keep outside of the shares. It is never lent.
@@ -62,6 +63,7 @@ func newPool(limitBytes int64) *pool {
 		workBytes:           portion(limitBytes, 40, 40),
 		heapBytes:           portion(limitBytes, limits.HeapPercent, limits.HeapPercent),
 		kernelBytes:         portion(limitBytes, 22, 22),
+		marginBytes:         portion(limitBytes, 7, 7),
 		assuredRequestBytes: portion(limitBytes, 26, 20),
 	}
 }
@@ -252,21 +254,27 @@ func (b *Budget) SetChargedSocketBytes(bytes int64) {
 
 // kernelLoanBytes estimates by how much the kernel's memory exceeds what is left for it beside the
 // heap. Work cannot borrow that part of the pool.
-func (p *pool) kernelLoanBytes() int64 {
+func (p *pool) kernelLoanBytes() int64 { return max(p.kernelEstimateBytes()-p.kernelBytes, 0) }
+
+func (p *pool) kernelEstimateBytes() int64 {
 	connections := p.connections.UsedBytes()
 	// A partition has about 5 KB of inodes and files, and a connection a socket of 4 KB.
 	objects := p.resources.UsedBytes()/4*7 + connections/4*3
 	// The buffers of many sockets fill faster than the heap can shrink, so they count in advance.
 	expected := min(2*connections, p.sockets.PlannedBytes()/2*3)
 	buffers := max(expected, p.sockets.UsedBytes(), p.chargedSocketBytes.Load())
-	return max(objects+buffers-p.kernelBytes, 0)
+	return objects + buffers
 }
 
 // KernelLoanBytes returns by how much the heap's target must fall to leave the kernel its memory.
-// The target stays above what the shares hold, or the garbage collector would never rest.
+// Garbage, such as the schema registry's, fills the heap up to its target, so the target also leaves
+// a margin for errors of the estimate. It stays above what the shares hold, or the garbage collector
+// would never rest.
 func (b *Budget) KernelLoanBytes() int64 {
 	if b.pool == nil {
 		return 0
 	}
-	return max(min(b.pool.kernelLoanBytes(), b.pool.totalBytes-b.HeapBytes()), 0)
+	p := b.pool
+	wantedBytes := p.kernelEstimateBytes() + p.marginBytes - p.kernelBytes
+	return max(min(wantedBytes, p.totalBytes-b.HeapBytes()), 0)
 }

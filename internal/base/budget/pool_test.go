@@ -87,9 +87,12 @@ func TestStateDisplacesCachesAndWork(t *testing.T) {
 
 func TestKernelMemoryLowersLoansAndTheHeapTarget(t *testing.T) {
 	b := New(256 << 20)
-	b.Resources.Take(b.Resources.PlannedBytes())
 	if got := b.KernelLoanBytes(); got != 0 {
-		t.Errorf("the planned partitions alone take %d bytes from the heap", got)
+		t.Errorf("an empty broker takes %d bytes from the heap", got)
+	}
+	b.Resources.Take(b.Resources.PlannedBytes())
+	if loan, heap := b.pool.kernelLoanBytes(), b.KernelLoanBytes(); loan != 0 || heap > b.pool.marginBytes {
+		t.Errorf("the planned partitions alone take %d bytes from work and %d from the heap", loan, heap)
 	}
 	fill(b.Connections)
 	if kernel, requests := b.KernelLoanBytes(), b.Requests.LimitBytes(); kernel < 40<<20 || requests > 60<<20 {
@@ -101,7 +104,7 @@ func TestSocketsOutsideTheShareLowerTheHeapTarget(t *testing.T) {
 	b := New(256 << 20)
 	b.Sockets.Take(10 << 20)
 	b.SetChargedSocketBytes(b.pool.kernelBytes + 30<<20)
-	if got := b.KernelLoanBytes(); got != 30<<20 {
+	if got := b.KernelLoanBytes(); got != 30<<20+b.pool.marginBytes {
 		t.Errorf("the kernel gets %d bytes", got)
 	}
 }
