@@ -20,15 +20,14 @@ GOSEC_ALLOW += G404:internal/base/schemaids/
 GOSEC_ALLOW += G401:internal/archive/httpstore/checksum.go G501:internal/archive/httpstore/checksum.go
 # Confluent's clients know a schema by its MD5. Ids rely on SHA-256.
 GOSEC_ALLOW += G401:internal/registry/state/schema.go G501:internal/registry/state/schema.go
-# Log directories have Kafka's modes. Files with credentials have the mode 0600.
-GOSEC_ALLOW += G301:internal/base/vfs/ G302:internal/base/vfs/ G301:internal/k8s/userkeys/reader.go
-GOSEC_ALLOW += G301:internal/tools/kafkaimport/write.go G302:internal/cluster/sharedvolume/start.go
+# The broker's group may use its files. Those with credentials have the mode 0600.
+GOSEC_ALLOW += G302:internal/base/vfs/ G302:internal/cluster/sharedvolume/start.go
 # A deposed broker executes its own binary with its own arguments.
 GOSEC_ALLOW += G204:cmd/kaas/cluster.go G702:cmd/kaas/cluster.go
 # kaas bench executes kaas-bench with its own arguments.
 GOSEC_ALLOW += G204:cmd/kaas/bench.go G702:cmd/kaas/bench.go
 # gomponents has escaped the page, and the index is checked on the line before.
-GOSEC_ALLOW += G705:internal/service/console/console.go G602:internal/tools/kafkaimport/kraft/records.go
+GOSEC_ALLOW += G705:internal/service/console/transfer.go G602:internal/tools/kafkaimport/kraft/records.go
 # The cancel functions are kept in a struct.
 GOSEC_ALLOW += G118:coord/shard.go G118:logstore/healer/healer.go
 # A download outlives the caller that began it, because others wait for it too.
