@@ -253,7 +253,7 @@ func (s *Server) LogReady(started time.Time) {
 		attributes = append(attributes, slog.Any("schemaRegistry", schematopic.Listeners(s.config)))
 	}
 	if s.config.LoopbackByDefault {
-		s.logger.Info(fmt.Sprintf("only clients on this machine can connect; to serve the network, "+
+		s.logger.Info(fmt.Sprintf("only Kafka clients on this machine can connect; to serve the network, "+
 			"set up logins (docs/security.md) or set listeners=PLAINTEXT://:%d", s.Addr(s.config.Listeners[0].Name).(*net.TCPAddr).Port))
 	}
 	s.logger.Info("ready", attributes...)
