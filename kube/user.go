@@ -332,7 +332,11 @@ func (r *UserReconciler) checkSpec(user *meta.KafkaUser) *refusal {
 	}
 	if len(user.Spec.Unresolved) > 0 {
 		message := unresolvedMessage(user.Spec.Unresolved, false)
-		return &refusal{reasonUnresolved, message + ", except its deny rules"}
+		message, outside := strings.CutPrefix(message+", except its deny rules", kinds.ReasonOutsidePrefixes+": ")
+		if outside {
+			return &refusal{kinds.ReasonOutsidePrefixes, message}
+		}
+		return &refusal{reasonUnresolved, message}
 	}
 	if err := r.options.Check(user); err != nil {
 		return &refusal{"InvalidSpec", err.Error()}

@@ -121,7 +121,7 @@ func TestTeamStaysWithinItsPrefixes(t *testing.T) {
 		userManifest("b.app", "b.own", "password"), userManifest("b.spy", "a.orders", "password"), userManifest("a.app", "b.own", "password"),
 		userManifest("admin", "b.own", "password"), userManifest("b.root", "b.own", "password"), schemaManifest("theirs", "a.orders-value"))
 	for _, resource := range []string{"kt/a.orders", "ku/b.spy", "ku/a.app", "ku/admin", "ku/b.root", "ksc/theirs"} {
-		b.awaitReady(resource, "False", "OutsidePrefixes", `"b."`)
+		b.awaitReady(resource, "False OutsidePrefixes ", `"b."`)
 	}
 	a.apply(secretManifest("password", "of-a"), topicManifest("a.orders", loadPartitions),
 		userManifest("a.app", "a.orders", "password"), schemaManifest("orders", "a.orders-value"))

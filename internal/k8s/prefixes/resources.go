@@ -8,11 +8,12 @@ import (
 	"kaas/auth"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/schematopic"
+	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
 // Reason is that of Ready=False for a resource that the rule refuses.
-const Reason = "OutsidePrefixes"
+const Reason = kinds.ReasonOutsidePrefixes
 
 // ownTopics belong to the brokers, whatever the prefixes are.
 var ownTopics = []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic, schematopic.Name}
