@@ -62,6 +62,9 @@ func TestWatchedNamespacesNeedPrefixes(t *testing.T) {
 		"{watchNamespaces: ['*'], namespacePrefixes: {a: [x]}}":  `namespacePrefixes: {"*": ["{namespace}."]}`,
 		"namespacePrefixes: {a: []}":                             "/namespacePrefixes/a",
 		"namespacePrefixes: {a: ['x,b:*']}":                      "/namespacePrefixes/a/0",
+		"namespacePrefixes: {a: [x, 'pay*']}":                    "/namespacePrefixes/a/1",
+		"namespacePrefixes: {a: ['{ns}.']}":                      "/namespacePrefixes/a/0",
+		"namespacePrefixes: {a: ['a;b:b']}":                      "/namespacePrefixes/a/0",
 		"config: {kubernetes.namespace.prefixes: 'a:x'}":         "it follows from namespacePrefixes",
 	})
 	const values = `

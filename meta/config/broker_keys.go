@@ -262,7 +262,7 @@ var generalKeys = []Key{
 		Doc: "In cluster mode, the value of the label kaas.io/cluster on this cluster's resources. If empty, the cluster takes the resources without that label. The brokers and the operator of a cluster need the same value."},
 	{Name: "kubernetes.watch.namespaces", Type: List, Default: "", OwnKey: true, check: check{validNamespaces, "names of namespaces, or * for all"},
 		Doc: "In cluster mode, the namespaces besides its own from which the cluster takes topics, users and schemas; * is all. The brokers and the operator of a cluster need the same value."},
-	{Name: "kubernetes.namespace.prefixes", Type: List, Default: "", OwnKey: true, check: check{validPrefixes, "entries NAMESPACE:PREFIX, such as team-a:payments. or *:{namespace}."},
+	{Name: "kubernetes.namespace.prefixes", Type: List, Default: "", OwnKey: true, byEntry: true, check: check{validPrefixes, "entries NAMESPACE:PREFIX between commas, such as team-a:payments. or *:{namespace}. (a prefix is * alone, or has no *, semicolon, space or other braces)"},
 		Doc: "The prefixes of the topics, subjects, users, groups and transactional ids that the resources of a watched namespace may name. Each watched namespace needs one. The namespace * is every one, {namespace} stands for its name, and the prefix * trusts it with the whole cluster. The brokers and the operator of a cluster need the same value."},
 
 	// Admin.

@@ -88,6 +88,8 @@ type Key struct {
 	// Internal keys are left out of DescribeConfigs, as in Kafka.
 	Internal bool
 	check    check
+	// byEntry says that check judges each entry of a list alone, so an error names only that entry.
+	byEntry bool
 }
 
 // hidden stands in messages for the value of a sensitive key.
@@ -198,6 +200,13 @@ var integerBits = map[Type]int{Short: 16, Int: 32, Long: 64}
 func (k *Key) parse(value string) (any, error) {
 	trimmed := strings.TrimSpace(value)
 	parsed, ok := k.parseType(trimmed)
+	if ok && k.byEntry {
+		for _, entry := range parsed.([]string) {
+			if !k.check.ok([]string{entry}) {
+				return nil, k.bad(entry)
+			}
+		}
+	}
 	if !ok || (k.check.ok != nil && !k.check.ok(parsed)) {
 		return nil, k.bad(value)
 	}

@@ -1,6 +1,10 @@
 package config
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
 
 func TestKubernetesKeys(t *testing.T) {
 	for override, valid := range map[string]bool{
@@ -12,6 +16,15 @@ func TestKubernetesKeys(t *testing.T) {
 	} {
 		if _, _, err := LoadBroker(nil, nil, []string{override}); (err == nil) != valid {
 			t.Errorf("%s: %v", override, err)
+		}
+	}
+}
+
+func TestMalformedPrefixIsNamed(t *testing.T) {
+	for _, entry := range []string{"team-a:pay*", "team-a:{ns}.", "team-a:a;team-b:b", "team-a:a team-b:b", "team-a"} {
+		_, _, err := LoadBroker(nil, nil, []string{"kubernetes.namespace.prefixes=x:x.," + entry + ",y:y."})
+		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("invalid value %q", entry)) {
+			t.Errorf("%s: %v", entry, err)
 		}
 	}
 }

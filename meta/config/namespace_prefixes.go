@@ -3,6 +3,7 @@ package config
 import (
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // NamespacePlaceholder in an entry of kubernetes.namespace.prefixes stands for the namespace.
@@ -28,7 +29,8 @@ func (b *Broker) TrustsNamespace(namespace string) bool {
 	return slices.Contains(prefixes, "*")
 }
 
-// validPrefixes refuses "team-a:pay*" and a misspelt placeholder, which would match nothing.
+// validPrefixes refuses "team-a:pay*", a misspelt placeholder and a wrong separator, which
+// would match nothing.
 func validPrefixes(parsed any) bool {
 	return !slices.ContainsFunc(parsed.([]string), func(entry string) bool {
 		namespace, prefix, _ := strings.Cut(entry, ":")
@@ -36,6 +38,6 @@ func validPrefixes(parsed any) bool {
 			return true
 		}
 		text := strings.Replace(prefix, NamespacePlaceholder, "", 1)
-		return prefix != "*" && (strings.ContainsAny(text, "*{}") || strings.TrimSpace(prefix) != prefix)
+		return prefix != "*" && (strings.ContainsAny(text, "*{};") || strings.ContainsFunc(text, unicode.IsSpace))
 	})
 }
