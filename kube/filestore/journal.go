@@ -215,17 +215,7 @@ func openJournal(fsys vfs.FS, dir, home string, logger *slog.Logger, now time.Ti
 	if whole < len(content) {
 		logger.Warn("the resource journal ends in a torn line, which is truncated", "file", j.path(), "bytes", len(content)-whole)
 	}
-	for line := range bytes.Lines(content[:whole]) {
-		entry := new(journalEntry)
-		if err := json.Unmarshal(line, entry); err != nil || entry.Kind == "" || entry.Name == "" {
-			logger.Warn("a line of the resource journal can't be read and is skipped", "file", j.path(), "line", j.lines+1, "error", err)
-		} else {
-			entry.loaded = entry.File == ""
-			j.upgrade(entry)
-			j.take(entry)
-		}
-		j.lines++
-	}
+	j.load(content[:whole], logger)
 	for key, entry := range j.entries {
 		if !entry.LostSince.IsZero() && now.Sub(entry.LostSince) > limits.ResourceLostRetention {
 			delete(j.entries, key)
@@ -241,6 +231,21 @@ func openJournal(fsys vfs.FS, dir, home string, logger *slog.Logger, now time.Ti
 		return j, j.rewrite()
 	}
 	return j, j.reopen(int64(whole))
+}
+
+// load takes in the lines of a file.
+func (j *journal) load(content []byte, logger *slog.Logger) {
+	for line := range bytes.Lines(content) {
+		entry := new(journalEntry)
+		if err := json.Unmarshal(line, entry); err != nil || entry.Kind == "" || entry.Name == "" {
+			logger.Warn("a line of the resource journal can't be read and is skipped", "file", j.path(), "line", j.lines+1, "error", err)
+		} else {
+			entry.loaded = entry.File == ""
+			j.upgrade(entry)
+			j.take(entry)
+		}
+		j.lines++
+	}
 }
 
 // rewrite replaces the file by one line per resource, durably.

@@ -181,7 +181,7 @@ func TestRestoreWarnsOfStaleResources(t *testing.T) {
 	warns(false)
 	testutil.Must(t, os.Remove(filepath.Join(f.data, "resources/user.yaml")))
 	warns(true)
-	f.write("resources/user.yaml", []byte("keys"))
+	f.write("resources/user.yaml", []byte("kind: KafkaUser"))
 	warns(false)
 }
 

@@ -31,7 +31,7 @@ func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, data: testutil.MemoryDir(t)}
 	f.Options = Options{Dir: testutil.MemoryDir(t), LogDirs: []string{f.data}, retryTime: time.Nanosecond}
 	f.setCluster("one")
-	f.write("resources/user.yaml", []byte("keys"))
+	f.write("resources/user.yaml", []byte("kind: KafkaUser"))
 	testutil.Must(t, os.Chmod(filepath.Join(f.data, "resources/user.yaml"), 0o600))
 	f.write("trash/entry.json", []byte("{}"))
 	f.append("orders-0", 0, batches(0, 3))
@@ -312,6 +312,7 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 func TestFormat1(t *testing.T) {
 	f := newFixture(t)
 	f.Dir = "testdata/format-1"
+	f.write("resources/user.yaml", []byte("keys"))
 	into := f.restores(contents(t, f.data))
 	if m, _, err := checkpoint.ReadMeta(vfs.OS, into); err != nil || m.ClusterID != "one" || m.NodeID != 7 {
 		t.Errorf("restored %+v, %v", m, err)

@@ -146,7 +146,7 @@ func TestEmptyVolumeKeepsTheDirectory(t *testing.T) {
 	f, empty := newFixture(t), newFixture(t)
 	f.take(len(batches(0, 5)))
 	testutil.Must(t, os.RemoveAll(filepath.Join(empty.data, "orders-0")))
-	empty.write("resources/user.yaml", []byte("other keys"))
+	empty.write("resources/user.yaml", []byte("kind: KafkaUser # other keys"))
 	fails(t, "empty, or another volume")(Take(t.Context(), Options{Dir: f.Dir, LogDirs: empty.LogDirs}))
 	want := contents(t, f.data)
 	testutil.Must(t, os.Remove(filepath.Join(f.data, "resources/user.yaml")))

@@ -36,7 +36,7 @@ var history = []func(*fixture){
 	func(f *fixture) { // a power failure
 		testutil.Must(f.t, os.Truncate(f.path("orders-0", 7), int64(len(batches(7, 8)))))
 		f.append("orders-0", 7, otherBatches(8, 10))
-		f.write("resources/user.yaml", []byte("other keys"))
+		f.write("resources/user.yaml", []byte("kind: KafkaUser # other keys"))
 	},
 	func(f *fixture) { // a compaction
 		f.write("orders-0/00000000000000000003.log", batches(6, 7))

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"kaas/internal/base/limits"
@@ -17,13 +18,19 @@ import (
 // trashDepth ends a loop of symbolic links below trash/.
 const trashDepth = 16
 
-// readHomeFiles reads the resources and the trash. Of resources/ it takes only what the broker
-// reads, because a checkout there has other files, and some of them hold secrets.
-func readHomeFiles(home string, into *[]file) error {
+// readHomeFiles reads the resources and the trash into an empty list. Of resources/ it takes only
+// manifests and their journal, because a checkout there has other files, and some hold secrets.
+func readHomeFiles(home string, sieve *filestore.Sieve, into *[]file) error {
 	read := func(path string, isLink bool) error { return readHomeFile(home, path, isLink, into) }
-	if err := filestore.EachFile(vfs.OS, filepath.Join(home, layout.ResourcesName), read); err != nil {
+	resources, contents := filepath.Join(home, layout.ResourcesName), map[string][]byte{}
+	if err := filestore.EachFile(vfs.OS, resources, read); err != nil {
 		return err
 	}
+	for _, f := range *into {
+		contents[filepath.Join(home, f.Path)] = f.Content
+	}
+	foreign := sieve.Foreign(resources, contents)
+	*into = slices.DeleteFunc(*into, func(f file) bool { return foreign[filepath.Join(home, f.Path)] })
 	trash := filepath.Join(home, layout.TrashName)
 	if _, err := os.Lstat(trash); errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"kaas/internal/archive/bucket"
+	"kaas/kube/filestore"
 	"kaas/logstore/layout"
 	"kaas/meta"
 )
@@ -39,6 +40,9 @@ func (s *stored) homeFiles() []bucket.File {
 	for i, f := range files {
 		if s.NodeID < 0 && filepath.Dir(f.Path) == layout.ResourcesName {
 			files[i].Content = withPlainName(f.Content)
+		}
+		if f.Mode&0o070 != 0 && filestore.IsPrivate(f.Path, f.Content) {
+			files[i].Mode &^= 0o077
 		}
 	}
 	return files

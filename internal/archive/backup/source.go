@@ -15,6 +15,7 @@ import (
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
+	"kaas/kube/filestore"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
@@ -94,6 +95,7 @@ type standalone struct {
 	meta checkpoint.MetaProperties
 	// partial goes on without a log directory that cannot be used, as a broker does.
 	partial bool
+	sieve   filestore.Sieve
 }
 
 func exists(names ...string) bool {
@@ -187,7 +189,7 @@ func isEmptyDir(dir string) bool {
 func (s *standalone) readResources(_ context.Context, m *manifest) error {
 	home := s.dirs[0]
 	m.NodeID, m.Files = s.meta.NodeID, nil
-	if err := readHomeFiles(home, &m.Files); err != nil {
+	if err := readHomeFiles(home, &s.sieve, &m.Files); err != nil {
 		return err
 	}
 	if err := readSchemaIDs(home, &m.Files); err != nil {
