@@ -78,6 +78,9 @@ func (d *Directory) MarkRequested(resource *meta.KafkaUser, requested ...*scram.
 	if d.options.Keys != nil {
 		record = d.options.Keys.Record(resource.Metadata.UID)
 	}
+	if record == nil && d.options.Keys != nil && isMarked(resource) && d.options.Keys.Expected(resource) {
+		keepOnly(resource, requested) // the others would count once their marks are gone
+	}
 	var marks []string
 	if spec, err := ParseSpecKeys(resource); record != nil && err == nil {
 		sha512, sha256 := record.Counting(spec)
@@ -94,6 +97,30 @@ func (d *Directory) MarkRequested(resource *meta.KafkaUser, requested ...*scram.
 		annotations[keyrecord.RequestAnnotation] = strings.Join(marks, ",")
 	}
 	resource.Metadata.Annotations = annotations
+}
+
+func isMarked(resource *meta.KafkaUser) bool {
+	return resource.Metadata.Annotations[keyrecord.RequestAnnotation] != ""
+}
+
+// keepOnly removes all other keys from a user's spec.
+func keepOnly(resource *meta.KafkaUser, kept []*scram.Credential) {
+	spec, err := ParseSpecKeys(resource)
+	if err != nil {
+		return // an invalid spec grants nothing
+	}
+	isKept := func(c *scram.Credential) bool {
+		return c != nil && slices.ContainsFunc(kept, func(other *scram.Credential) bool {
+			return other != nil && keyrecord.Fingerprint(other) == keyrecord.Fingerprint(c)
+		})
+	}
+	delete(resource.Spec.Authentication, "scram")
+	if isKept(spec.SHA512) {
+		SetCredential(resource, spec.SHA512)
+	}
+	if isKept(spec.SHA256) {
+		SetCredentialSHA256(resource, spec.SHA256)
+	}
 }
 
 // watchKeys runs keys.Watch until stop is called.

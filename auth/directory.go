@@ -258,6 +258,8 @@ func (d *Directory) note(event meta.Event) (changed bool) {
 	}
 	if d.awaitsKeys(object, next.account.User) {
 		next.unconfirmed = object
+	} else if old != nil && next.account.accepted != nil {
+		next.unconfirmed = old.unconfirmed // a refused edit confirms nothing
 	}
 	if unedited && observe(&old.object.Metadata).override == observe(&object.Metadata).override {
 		sameMarks := old.object.Metadata.Annotations[keyrecord.RequestAnnotation] ==
@@ -340,7 +342,7 @@ func (d *Directory) publish() {
 		}
 		account, withheld := e.inForce(d.options.Keys)
 		winners[principal], next.accounts[principal] = e.object, account
-		if withheld {
+		if withheld && !isMarked(e.object) { // marked keys may wait for a Secret that never comes
 			delete(observed, name) // a request that has set a password waits until that is decided
 		}
 	}

@@ -98,8 +98,13 @@ func (k *SecretKeys) Watch(ctx context.Context, changed func()) {
 // Record implements auth.DerivedKeys.
 func (k *SecretKeys) Record(uid string) *keyrecord.Record { return k.get(uid).record }
 
-// Expected implements auth.DerivedKeys.
+// Expected implements auth.DerivedKeys. Marked keys also wait for a Secret that is missing, because
+// only its record tells whether an edit has revoked them.
 func (k *SecretKeys) Expected(user *meta.KafkaUser) bool {
+	_, _, explicit := PasswordSecret(user)
+	if explicit && user.Metadata.Annotations[keyrecord.RequestAnnotation] != "" {
+		return true
+	}
 	return k.passwordOf(context.Background(), user) != ""
 }
 

@@ -207,6 +207,47 @@ func TestRequestedPasswordHoldsUntilTheSecretIsEdited(t *testing.T) {
 	}
 }
 
+func TestRequestedPasswordWaitsForItsMissingSecret(t *testing.T) {
+	s := newShop(t, "first", shopManifest)
+	s.alter("revoked")
+	saved := s.settledFile()
+	s.rotate("rotated")
+	loseSecret := func() {
+		s.write("shop.yaml", saved)
+		testutil.Must(t, os.RemoveAll(s.path("pw.yaml")))
+		testutil.Must(t, os.RemoveAll(s.path(".kaas")))
+	}
+	awaitReason := func(reason string) {
+		t.Helper()
+		testutil.Await(t, reason, func() bool {
+			return meta.FindCondition(s.user().Status.Conditions, meta.ConditionReady).Reason == reason
+		})
+		testutil.Must(t, s.users.Await(t.Context(), s.user())) // as a request for ACLs does
+		if s.accepts("revoked") {
+			t.Fatalf("with %s, the revoked password is accepted", reason)
+		}
+	}
+	s.restart(loseSecret)
+	awaitReason("SecretNotFound")
+	s.write("shop.yaml", strings.Replace(saved, "\nspec:\n", "\nspec:\n  authorization: {type: other}\n", 1))
+	awaitReason("InvalidSpec")
+
+	s.restart(loseSecret)
+	awaitReason("SecretNotFound")
+	user := s.user().Clone().(*meta.KafkaUser) // a request for the other mechanism removes the marks
+	other := scram.FromSaltedPasswordSHA256(make([]byte, 32), []byte("sixteen-byte-salt"), 4096)
+	auth.SetCredentialSHA256(user, other)
+	s.users.MarkRequested(user, other)
+	if keys, err := auth.ParseSpecKeys(user); err != nil || keys.SHA512 != nil || keys.SHA256 == nil {
+		t.Errorf("after a request for SCRAM-SHA-256, the spec has %+v, %v", keys, err)
+	}
+	s.alter("new")
+
+	s.restart(loseSecret)
+	s.writeSecret("first")
+	testutil.Await(t, "the unedited Secret confirms the request", func() bool { return s.accepts("revoked") })
+}
+
 func TestFilesOfReleasesKeepTheirPasswords(t *testing.T) {
 	for name, c := range map[string]struct {
 		inForce    string
