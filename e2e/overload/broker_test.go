@@ -65,10 +65,11 @@ func (c *container) get(path string, timeout time.Duration) (status int, err err
 
 // check requires the status 200 from an HTTP path.
 func (c *container) check(path string, timeout time.Duration) error {
-	if status, err := c.get(path, timeout); err != nil || status != http.StatusOK {
-		return fmt.Errorf("%s: status %d: %v", path, status, err)
+	status, err := c.get(path, timeout)
+	if err == nil && status != http.StatusOK {
+		return fmt.Errorf("%s: status %d", path, status)
 	}
-	return nil
+	return err
 }
 
 func (c *container) metric(name string) int64 {

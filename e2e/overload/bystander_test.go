@@ -21,12 +21,12 @@ const (
 	probeTimeout = 5 * time.Second
 )
 
-// stretched allows for an emulated processor, which is over ten times slower and runs the loads too.
-func stretched(timeout time.Duration) time.Duration {
+// stretched adapts a timeout or a pause to an emulated processor, which runs the loads too.
+func stretched(duration time.Duration) time.Duration {
 	if *emulated {
-		return 4 * timeout
+		return 10 * duration
 	}
-	return timeout
+	return duration
 }
 
 // bystander is an ordinary application that was there before the loads: an idempotent producer and

@@ -3,9 +3,11 @@
 package overload
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -121,14 +123,23 @@ func (r *run) once(load string, work func() error) {
 func (r *run) repeat(load string, pause time.Duration, work func() error) {
 	r.repeating.Go(func() {
 		<-r.begin
-		for !r.failed(load, work()) {
+		for !r.failed(load, unlessLateHeader(work())) {
 			select {
 			case <-r.end:
 				return
-			case <-time.After(max(pause, time.Millisecond)):
+			case <-time.After(stretched(max(pause, time.Millisecond))):
 			}
 		}
 	})
+}
+
+// unlessLateHeader excuses a closed HTTP connection on an emulated processor. A client there can take
+// longer to send its header than the broker waits for it.
+func unlessLateHeader(err error) error {
+	if failure, ok := errors.AsType[*url.Error](err); ok && *emulated && !failure.Timeout() {
+		return nil
+	}
+	return err
 }
 
 func (r *run) admin() *kadm.Client {

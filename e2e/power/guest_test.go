@@ -26,6 +26,7 @@ type guest struct {
 	fileSystem string
 	dir        string // with kernel and initrd
 
+	cpus           int
 	memoryMiB      int
 	commandTimeout time.Duration
 
@@ -40,7 +41,7 @@ func newGuest(t *testing.T, series string, config clouddisk.Config, programs ...
 	config.ForGuest = true
 	g := &guest{
 		t: t, volume: createVolume(t, config), fileSystem: config.FileSystem, dir: t.TempDir(),
-		memoryMiB: 1024, commandTimeout: 3 * time.Minute,
+		cpus: 1, memoryMiB: 1024, commandTimeout: 3 * time.Minute,
 	}
 	script := exec.Command("./make-initrd", series, g.fileSystem, harness.Binary(t), g.dir)
 	script.Args = append(script.Args, programs...)
@@ -79,7 +80,7 @@ func (g *guest) boot() {
 	g.address, g.httpAddress = harness.FreeAddress(t), harness.FreeAddress(t)
 	qemu, err := process.Start("", "qemu-system-x86_64", "-accel", "tcg", "-m", fmt.Sprint(g.memoryMiB),
 		// QEMU 7.2's cmpxchg16b can corrupt the flags, and the guest's kernel then dies of a double fault.
-		"-cpu", "qemu64,-cx16",
+		"-cpu", "qemu64,-cx16", "-smp", fmt.Sprint(g.cpus),
 		"-nodefaults", "-display", "none", "-no-reboot",
 		"-kernel", filepath.Join(g.dir, "kernel"), "-initrd", filepath.Join(g.dir, "initrd"),
 		"-append", "console=ttyS0 no_timer_check loglevel=2 panic=-1 mitigations=off cryptomgr.notests",

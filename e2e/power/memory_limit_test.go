@@ -40,6 +40,7 @@ func overloadInGuest(t *testing.T, series, test, flags string) {
 	g := newGuest(t, series, volume, program)
 	// The kernel limits all TCP buffers to a part of the machine's memory, which must not help.
 	g.memoryMiB = 4096
+	g.cpus = 2
 	g.commandTimeout = 20 * time.Minute
 	g.boot()
 	g.run("mount -t cgroup2 none /sys/fs/cgroup")
