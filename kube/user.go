@@ -294,7 +294,7 @@ func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 	}
 	because := r.checkSpec(user)
 	if because != nil || !hasPassword(user) {
-		r.followFormerSecret(user, &status)
+		r.followFormerSecret(ctx, user, &status)
 	}
 	if because != nil {
 		status.Conditions = ready("False", because.reason, because.message)

@@ -16,6 +16,9 @@ type UserPasswords interface {
 	// Reconcile makes the password of a valid scram-sha-512 user usable. An error is temporary,
 	// and leaves the status as it is.
 	Reconcile(ctx context.Context, user *meta.KafkaUser) (PasswordState, error)
+	// FollowFormer puts an edit of the last accepted spec's Secret in force, for a user whose spec
+	// is refused or has no password. An error is temporary.
+	FollowFormer(ctx context.Context, user *meta.KafkaUser) error
 	// Forget reports that the user with this uid was deleted.
 	Forget(uid string)
 	// Retain reports the uids in a complete list of users.

@@ -65,7 +65,13 @@ func (r *UserReconciler) reconcilePassword(ctx context.Context, user *meta.Kafka
 
 // followFormerSecret lets an edit of the Secret end its password also while the spec is refused, or
 // has no password.
-func (r *UserReconciler) followFormerSecret(user *meta.KafkaUser, status *meta.KafkaUserStatus) {
+func (r *UserReconciler) followFormerSecret(ctx context.Context, user *meta.KafkaUser, status *meta.KafkaUserStatus) {
+	if r.options.Passwords != nil {
+		if err := r.options.Passwords.FollowFormer(ctx, user); err != nil {
+			r.failed(ctx, user.Metadata.Name, err)
+		}
+		return
+	}
 	name, key, _ := PasswordSecret(user)
 	secret := r.secrets[name]
 	if secret == nil || status.Secret != name {

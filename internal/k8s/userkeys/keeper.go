@@ -51,10 +51,15 @@ func (c secretChanges) version(name objectName) (version string, ok bool) {
 	return version, ok || c.listed[name.namespace] || c.listed[""]
 }
 
-// knownUser is the result of a user's last Reconcile.
+// knownUser is the result of a user's last Reconcile or FollowFormer.
 type knownUser struct {
 	resource string // the name in the resource store
 	secret   objectName
+	// key is the password's key in the Secret, and explicit says that the spec names that Secret.
+	key      string
+	explicit bool
+	// former says that the three above are from an earlier spec. After a start, key is empty then.
+	former bool
 	// secretVersion is empty if there was no such Secret.
 	secretVersion string
 	generation    int64

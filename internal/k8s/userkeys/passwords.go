@@ -40,13 +40,22 @@ type subject struct {
 	// object is the name in Kubernetes. In the store, users of other namespaces are "namespace/name".
 	object objectName
 	ofSpec keyrecord.SpecKeys
-	// key is the password's key in the Secret, and explicit says that the spec names that Secret.
-	key      string
-	explicit bool
-	known    *knownUser
-	shard    *shard
+	known  *knownUser
+	shard  *shard
 	// formerUID is that of the record which the user inherits, or empty.
 	formerUID string
+}
+
+// newSubject returns a subject with the Secret that the user's spec has.
+func (k *Keeper) newSubject(user *meta.KafkaUser, ofSpec keyrecord.SpecKeys) *subject {
+	u := &subject{KafkaUser: user, ofSpec: ofSpec, shard: &k.shards[shardOf(user.Metadata.UID)]}
+	u.object = objectName{cmp.Or(user.Metadata.Namespace, k.namespace), path.Base(user.Metadata.Name)}
+	u.known = &knownUser{resource: user.Metadata.Name, secret: u.object, generation: user.Metadata.Generation}
+	var referenced string
+	if referenced, u.known.key, u.known.explicit = kube.PasswordSecret(user); u.known.explicit {
+		u.known.secret.name = referenced
+	}
+	return u
 }
 
 func (u *subject) hasKeys() bool { return u.ofSpec.SHA512 != nil || u.ofSpec.SHA256 != nil }
@@ -60,20 +69,14 @@ func (u *subject) specWins(derived *keyrecord.Record) bool {
 // Reconcile implements kube.UserPasswords.
 func (k *Keeper) Reconcile(ctx context.Context, user *meta.KafkaUser) (kube.PasswordState, error) {
 	uid := user.Metadata.UID
-	if known := k.users[uid]; known != nil && known.settled && known.generation == user.Metadata.Generation {
+	if known := k.users[uid]; known != nil && known.settled && !known.former && known.generation == user.Metadata.Generation {
 		return known.state, nil
 	}
 	ofSpec, err := auth.ParseSpecKeys(user)
 	if err != nil {
 		return kube.PasswordState{}, err
 	}
-	u := &subject{KafkaUser: user, ofSpec: ofSpec, shard: &k.shards[shardOf(uid)]}
-	u.object = objectName{cmp.Or(user.Metadata.Namespace, k.namespace), path.Base(user.Metadata.Name)}
-	u.known = &knownUser{resource: user.Metadata.Name, secret: u.object, generation: user.Metadata.Generation}
-	var referenced string
-	if referenced, u.key, u.explicit = kube.PasswordSecret(user); u.explicit {
-		u.known.secret.name = referenced
-	}
+	u := k.newSubject(user, ofSpec)
 	k.users[uid] = u.known
 
 	state, err := k.reconcile(ctx, u)
@@ -86,13 +89,20 @@ func (k *Keeper) Reconcile(ctx context.Context, user *meta.KafkaUser) (kube.Pass
 	return state, err
 }
 
-func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState, error) {
-	name := u.known.secret.name
+func checkSecretName(name string) kube.PasswordState {
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
-		return problem(reasonInvalidSecret, "spec.authentication.password: %.100q is not the name of a Secret", name), nil
+		return problem(reasonInvalidSecret, "spec.authentication.password: %.100q is not the name of a Secret", name)
 	}
 	if keySecretNames.MatchString(name) {
-		return problem(reasonInvalidSecret, "the name %s is reserved for the Secrets that hold SCRAM keys; name another Secret in spec.authentication.password", name), nil
+		return problem(reasonInvalidSecret, "the name %s is reserved for the Secrets that hold SCRAM keys; name another Secret in spec.authentication.password", name)
+	}
+	return kube.PasswordState{}
+}
+
+func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState, error) {
+	name := u.known.secret.name
+	if state := checkSecretName(name); state.Problem != "" {
+		return state, nil
 	}
 	if err := k.load(ctx, u.shard); err != nil {
 		return kube.PasswordState{}, err
@@ -106,7 +116,7 @@ func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState,
 	}
 	specWins := u.specWins(derived)
 	full := len(u.shard.records)+len(u.shard.staged) >= limits.UsersPerKeySecret
-	if u.shard.records[u.Metadata.UID] == nil && full && (u.explicit || !specWins) {
+	if u.shard.records[u.Metadata.UID] == nil && full && (u.known.explicit || !specWins) {
 		state := problem(reasonTooManyUsers, "Secret %s/%s holds the SCRAM keys of %d users and is full; delete users that have a password, or create this one again to give it another of the %d Secrets",
 			k.namespace, u.shard.name.name, limits.UsersPerKeySecret, limits.KeySecrets)
 		state.Retry = true
@@ -119,15 +129,13 @@ func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState,
 	usable := false
 	if source != nil {
 		u.known.secretVersion = source.ResourceVersion
-		if usable = u.explicit || ownedBy(source, u.Metadata.UID); !usable {
-			if usable, err = k.adopt(ctx, u, source); err != nil {
-				return kube.PasswordState{}, err
-			}
+		if usable, err = k.mayUse(ctx, u, source); err != nil {
+			return kube.PasswordState{}, err
 		}
 	}
 	switch {
 	case usable:
-	case u.explicit:
+	case u.known.explicit:
 		return problem(reasonSecretNotFound, "there is no Secret %s, which spec.authentication.password names", name), nil
 	case specWins:
 		return kube.PasswordState{}, nil // set by an admin request, or by hand
@@ -139,6 +147,13 @@ func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState,
 		}
 	}
 	return k.followPassword(ctx, u, source, derived)
+}
+
+func (k *Keeper) mayUse(ctx context.Context, u *subject, source *secret) (bool, error) {
+	if u.known.explicit || ownedBy(source, u.Metadata.UID) {
+		return true, nil
+	}
+	return k.adopt(ctx, u, source)
 }
 
 func ownedBy(s *secret, uid string) bool {
@@ -175,9 +190,9 @@ func (k *Keeper) generate(ctx context.Context, u *subject) (*secret, error) {
 
 // followPassword stores the keys of the Secret's password unless they are stored already.
 func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret, derived *keyrecord.Record) (kube.PasswordState, error) {
-	password := string(source.Data[u.key])
+	password := string(source.Data[u.known.key])
 	if password == "" {
-		return problem(reasonInvalidSecret, "Secret %s has no value under %.100q", source.Name, u.key), nil
+		return problem(reasonInvalidSecret, "Secret %s has no value under %.100q", source.Name, u.known.key), nil
 	}
 	if edited := derived != nil && !derived.Credential().Matches(password); edited || derived == nil {
 		if edited {
@@ -192,7 +207,7 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 		}
 		derived.Strict = edited
 		// A Secret is generated only for a spec without keys, so keys found beside it are newer.
-		if edited || u.explicit {
+		if edited || u.known.explicit {
 			derived.Replaces, derived.ReplacesSHA256 = keyrecord.Fingerprint(u.ofSpec.SHA512), keyrecord.Fingerprint(u.ofSpec.SHA256)
 		}
 	}
