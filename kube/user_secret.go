@@ -45,7 +45,11 @@ func (r *UserReconciler) reconcilePassword(ctx context.Context, user *meta.Kafka
 	text, ok := secret.Value(key)
 	if !ok || text == "" {
 		keys.last(user).report(user, status)
-		return user, &refusal{"InvalidSecret", fmt.Sprintf("Secret %s has no value under %s", name, key)}
+		message := fmt.Sprintf("Secret %s has no value under %s", name, key)
+		if !ok && secret.StringData[key] != nil {
+			message += "; a number, or anything else that YAML does not read as text, needs quotes"
+		}
+		return user, &refusal{"InvalidSecret", message}
 	}
 	password, err := keys.follow(user, name, text, !generated)
 	if err != nil {

@@ -248,6 +248,14 @@ func TestRequestedPasswordWaitsForItsMissingSecret(t *testing.T) {
 	testutil.Await(t, "the unedited Secret confirms the request", func() bool { return s.accepts("revoked") })
 }
 
+func TestNumberInASecretNeedsQuotes(t *testing.T) {
+	s := newShop(t, "123456", shopManifest)
+	testutil.Await(t, "the status says so", func() bool {
+		ready := meta.FindCondition(s.user().Status.Conditions, meta.ConditionReady)
+		return ready != nil && strings.Contains(ready.Message, "needs quotes")
+	})
+}
+
 func TestFilesOfReleasesKeepTheirPasswords(t *testing.T) {
 	for name, c := range map[string]struct {
 		inForce    string
