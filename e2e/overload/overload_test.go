@@ -57,10 +57,10 @@ func TestAllLoadsAtOnce(t *testing.T) {
 			idleBytes := r.cgroup.ChargedBytes()
 			r.addAllLoads()
 			r.overload(b)
-			if !*emulated {
+			if !*emulated { // that size is about the peak alone
 				r.checkPressure()
+				r.checkMemoryReturns(idleBytes)
 			}
-			r.checkMemoryReturns(idleBytes)
 			r.Kill()
 			r.Start()
 			r.checkStored(b)

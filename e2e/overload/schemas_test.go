@@ -77,8 +77,9 @@ func (r *run) slowParses() {
 		"PROTOBUF": `syntax = "proto3"; message M {` + strings.Join(fields, "\n") + "}",
 	} {
 		r.repeat("slow parse", 3*time.Second, func() error {
-			return r.postSchema("/compatibility/subjects/wide/versions", schemaType, text,
-				http.StatusOK, http.StatusRequestTimeout, http.StatusInternalServerError)
+			// It is refused as too large once other state has taken the registry's loan.
+			return r.postSchema("/compatibility/subjects/wide/versions", schemaType, text, http.StatusOK,
+				http.StatusRequestTimeout, http.StatusUnprocessableEntity, http.StatusInternalServerError)
 		})
 	}
 }
