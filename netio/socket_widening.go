@@ -7,8 +7,10 @@ import "golang.org/x/sys/unix"
 // that were each widened in a quiet moment can fill all of theirs at once. So there are only as many
 // places as the Sockets share has usual buffers for.
 //
-// A narrow window leaves a near peer tens of MB/s, but a distant one next to nothing. The last
-// quarter of the places is therefore for distant peers, and idle connections give up theirs for them.
+// These buffers come on top of those of the first connections, which can fill the share by
+// themselves. A narrow window leaves a near peer tens of MB/s, but a distant one next to nothing. So
+// near peers get only the first quarter of the places, and idle connections give up theirs for
+// distant ones.
 const widenedIdleMs = 10_000
 
 type wideningState uint8
@@ -27,7 +29,7 @@ func (c *Conn) widenIfBusy() {
 	}
 	places := m.places()
 	if k.path == nil {
-		places -= places / 4
+		places = (places + 3) / 4
 	}
 	if !takePlace(&m.widened, places) {
 		if k.path != nil {

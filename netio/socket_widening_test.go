@@ -46,15 +46,13 @@ func TestOnlySomeNarrowSocketsAreWidened(t *testing.T) {
 		t.Errorf("a consumer has a receive buffer of %d bytes", got)
 	}
 	first := s.dialWidened(near)
-	s.dialWidened(near)
-	s.dialWidened(near)
 	late := s.dial(near)
 	if s.widens(late) {
-		t.Error("a near connection has the last place")
+		t.Error("a near connection has a place beyond the first quarter")
 	}
-	last := s.dialWidened(distant)
-	testutil.Must(t, first.Close())
-	testutil.Must(t, last.Close())
+	for _, conn := range []net.Conn{first, s.dialWidened(distant), s.dialWidened(distant), s.dialWidened(distant)} {
+		testutil.Must(t, conn.Close())
+	}
 	testutil.Await(t, "a freed place", func() bool { return s.widens(late) })
 }
 
