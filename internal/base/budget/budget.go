@@ -90,12 +90,17 @@ func New(limitBytes int64) Budget {
 // Most brokers have no registry, so the other shares are planned without it, and it lives on loans
 // from the memory for state. Its cap leaves some of that to topics and groups, and has room for
 // 100,000 small versions in 1 GiB.
+//
+// The registry answers even when its share is full, with one body in each of its pools and one
+// parser in each lane. No share can borrow the memory for that.
 func (b *Budget) AddSchemas() {
 	b.Schemas = NewShare("schemas", portion(b.LimitBytes, 3, 3))
 	b.Schemas.class, b.Schemas.pool = state, b.pool
 	b.Schemas.Cap(portion(b.LimitBytes, 17, 17))
 	b.all = append(b.all, b.Schemas)
 	b.pool.shares = append(b.pool.shares, b.Schemas)
+	b.Schemas.overdraftBytes = portion(b.LimitBytes, 6, 2)
+	b.pool.stateBytes -= b.Schemas.overdraftBytes
 }
 
 // portion returns one percentage of the first 256 MiB and another of the rest. Background work

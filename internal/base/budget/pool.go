@@ -35,7 +35,7 @@ type pool struct {
 	workBytes   int64 // for one share of work
 	heapBytes   int64 // the target of the garbage collector
 	kernelBytes int64 // beside the heap and a little page cache
-	marginBytes int64 // see Budget.KernelLoanBytes
+	marginBytes int64 // see shortfallBytes
 	// assuredRequestBytes is the size of a request for which state leaves room.
 	assuredRequestBytes int64
 	// loopBytes is what event loops keep outside of the shares. It is never lent.
@@ -78,8 +78,8 @@ func (p *pool) limitOf(s *Share) int64 {
 		}
 		heldBytes += other.UsedBytes()
 		switch {
-		case other.class == work && s.class == work:
-			heldBytes += max(other.MinimumBytes()-other.UsedBytes(), 0)
+		case s.class == work:
+			heldBytes += other.awaitedBytes()
 		case other.class == cache && s.class == state:
 			claimedBytes += other.guaranteedBytes()
 		case other.class == cache || other.class == state:
@@ -88,7 +88,7 @@ func (p *pool) limitOf(s *Share) int64 {
 	}
 	roomBytes := min(p.stateBytes-claimedBytes, p.heapBytes-heldBytes)
 	if s.class == work {
-		roomBytes = min(p.workBytes, p.totalBytes-heldBytes-p.kernelLoanBytes())
+		roomBytes = min(p.workBytes, p.totalBytes-heldBytes-p.shortfallBytes())
 	}
 	if planned := s.PlannedBytes(); roomBytes > planned {
 		loanBytes := (roomBytes - planned) * 100 / s.weightPercent.Load()
@@ -98,6 +98,14 @@ func (p *pool) limitOf(s *Share) int64 {
 		roomBytes = planned + loanBytes
 	}
 	return min(max(roomBytes, s.guaranteedBytes()), s.capBytes.Load())
+}
+
+// awaitedBytes is what the share's work may take at any moment, whatever others have borrowed.
+func (s *Share) awaitedBytes() int64 {
+	if s.class == work {
+		return max(s.MinimumBytes()-s.UsedBytes(), 0)
+	}
+	return max(s.overdraftBytes-s.workBytes.Load(), 0)
 }
 
 // guaranteedBytes is the minimum, or the reserve of KeepReserve while the share still needs it, or
@@ -253,8 +261,14 @@ func (b *Budget) SetChargedSocketBytes(bytes int64) {
 }
 
 // kernelLoanBytes estimates by how much the kernel's memory exceeds what is left for it beside the
-// heap. Work cannot borrow that part of the pool.
+// heap. Not even a single large item can borrow that part of the pool.
 func (p *pool) kernelLoanBytes() int64 { return max(p.kernelEstimateBytes()-p.kernelBytes, 0) }
+
+// shortfallBytes is kernelLoanBytes with a margin for errors of the estimate. The heap's target and
+// the loans for work both fall by it, so that the loans stay below the target.
+func (p *pool) shortfallBytes() int64 {
+	return max(p.kernelEstimateBytes()+p.marginBytes-p.kernelBytes, 0)
+}
 
 func (p *pool) kernelEstimateBytes() int64 {
 	connections := p.connections.UsedBytes()
@@ -267,14 +281,22 @@ func (p *pool) kernelEstimateBytes() int64 {
 }
 
 // KernelLoanBytes returns by how much the heap's target must fall to leave the kernel its memory.
-// Garbage, such as the schema registry's, fills the heap up to its target, so the target also leaves
-// a margin for errors of the estimate. It stays above what the shares hold, or the garbage collector
-// would never rest.
+// The target stays above what the shares hold, or the garbage collector would never rest.
+//
+// It does not follow a large item of background work, such as a page of the console. That is counted
+// by its worst case, and garbage would fill the difference.
 func (b *Budget) KernelLoanBytes() int64 {
 	if b.pool == nil {
 		return 0
 	}
 	p := b.pool
-	wantedBytes := p.kernelEstimateBytes() + p.marginBytes - p.kernelBytes
-	return max(min(wantedBytes, p.totalBytes-b.HeapBytes()), 0)
+	freeBytes := p.totalBytes
+	for _, s := range p.shares {
+		usedBytes := s.UsedBytes()
+		if s.class == background {
+			usedBytes = min(usedBytes, s.PlannedBytes())
+		}
+		freeBytes -= usedBytes
+	}
+	return max(min(p.shortfallBytes(), freeBytes), 0)
 }

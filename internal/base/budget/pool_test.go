@@ -109,6 +109,52 @@ func TestSocketsOutsideTheShareLowerTheHeapTarget(t *testing.T) {
 	}
 }
 
+// crowded returns a budget of 256 MiB with 8,000 partitions, the registry and all the connections
+// that fit.
+func crowded() *Budget {
+	b := New(256 << 20)
+	b.AddSchemas()
+	b.Resources.Take(22 << 20)
+	fill(b.Connections)
+	return &b
+}
+
+func TestLoansLeaveRoomForTheKernelAndTheRegistry(t *testing.T) {
+	t.Parallel()
+	b := crowded()
+	fill(b.Requests)
+	fill(b.Responses)
+	b.Schemas.TakeWork(16 << 20) // a large parsed reference
+	// The rest is for the runtime, garbage and the minimums of state.
+	if percent := (b.HeapBytes() + b.pool.kernelEstimateBytes()) * 100 / b.LimitBytes; percent > 85 {
+		t.Errorf("the shares and the kernel take %d %% of the limit", percent)
+	}
+}
+
+func TestStateLeavesRoomForTheRegistrysWork(t *testing.T) {
+	t.Parallel()
+	b := New(256 << 20)
+	aloneBytes := b.Groups.LimitBytes()
+	b.AddSchemas()
+	if leftBytes := aloneBytes - b.Groups.LimitBytes() - b.Schemas.MinimumBytes(); leftBytes < 15<<20 {
+		t.Errorf("groups leave %d bytes beside the registry's minimum", leftBytes)
+	}
+}
+
+func TestALargePageDoesNotRaiseTheHeapTarget(t *testing.T) {
+	t.Parallel()
+	b := crowded()
+	fill(b.Requests)
+	fill(b.Responses)
+	fill(b.Console)
+	b.SetChargedSocketBytes(60 << 20)
+	before := b.KernelLoanBytes()
+	b.Console.Take(32 << 20)
+	if got := b.KernelLoanBytes(); got != before {
+		t.Errorf("the kernel gets %d bytes instead of %d", got, before)
+	}
+}
+
 func TestLoansOfAClusterFitOneBroker(t *testing.T) {
 	b := New(1 << 30)
 	loan := func() int64 { return b.Groups.LimitBytes() - b.Groups.PlannedBytes() }
@@ -143,7 +189,7 @@ func TestWorkInAShareOfStateDisplacesNothing(t *testing.T) {
 	b.AddSchemas()
 	producers, groups := b.Producers.LimitBytes(), b.Groups.LimitBytes()
 	b.Schemas.TakeWork(40 << 20)
-	if !b.Connections.TryTakeWork(30<<20) || b.Connections.TryTakeWork(30<<20) {
+	if !b.Connections.TryTakeWork(20<<20) || b.Connections.TryTakeWork(20<<20) {
 		t.Error("work is not bounded by the limit of its share")
 	}
 	if b.Producers.LimitBytes() != producers || b.Groups.LimitBytes() != groups {

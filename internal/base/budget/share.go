@@ -23,6 +23,8 @@ type Share struct {
 	class class
 	// borrowsHalf leaves half of what the share could borrow beyond its planned size.
 	borrowsHalf bool
+	// overdraftBytes is what TakeWork is expected to take above the limit. Work cannot borrow it.
+	overdraftBytes int64
 	// weightPercent is what a byte beyond the planned size keeps from other state.
 	weightPercent atomic.Int64
 	capBytes      atomic.Int64
