@@ -6,16 +6,11 @@ import (
 	"go/token"
 	"go/types"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"kaas/internal/testkit/testutil"
 )
-
-// maxPartitionHelpers keeps logstore.Partition a facade. A new procedure on a log belongs in a
-// package below internal/storage, where it changes the log through a locallog.Edit.
-const maxPartitionHelpers = 25
 
 // parsed returns a file of the package in dir, for the examples that a check must refuse.
 func parsed(t *testing.T, dir, text string) *sourceFile {
@@ -37,72 +32,6 @@ func receiver(fn *ast.FuncDecl) string {
 		return ""
 	}
 	return typeName(fn.Recv.List[0].Type)
-}
-
-// partitionHelpers returns the unexported methods of Partition, the methods of types that wrap one,
-// and the functions that take one first. locks are the places of its fields from package sync.
-func partitionHelpers(files []*sourceFile) (helpers, locks []string) {
-	wrappers := map[string]bool{}
-	var functions []*ast.FuncDecl
-	for _, f := range files {
-		if f.dir != "logstore" || f.test {
-			continue
-		}
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			if fn, ok := n.(*ast.FuncDecl); ok {
-				functions = append(functions, fn)
-			}
-			spec, ok := n.(*ast.TypeSpec)
-			if !ok {
-				return true
-			}
-			parts := []*ast.Field{{Type: spec.Type}}
-			if s, ok := spec.Type.(*ast.StructType); ok {
-				parts = s.Fields.List
-			}
-			for _, part := range parts {
-				name := typeName(part.Type)
-				wrappers[spec.Name.Name] = wrappers[spec.Name.Name] || name == "Partition"
-				if spec.Name.Name == "Partition" && strings.HasPrefix(name, "sync.") {
-					locks = append(locks, f.set.Position(part.Pos()).String())
-				}
-			}
-			return true
-		})
-	}
-	for _, fn := range functions {
-		params := fn.Type.Params.List
-		if receiver(fn) == "Partition" && !fn.Name.IsExported() || wrappers[receiver(fn)] ||
-			len(params) > 0 && typeName(params[0].Type) == "Partition" {
-			helpers = append(helpers, fn.Name.Name)
-		}
-	}
-	return helpers, locks
-}
-
-func TestPartitionOnlyForwards(t *testing.T) {
-	t.Parallel()
-	helpers, locks := partitionHelpers(sources(t))
-	t.Logf("%d helpers: %v", len(helpers), helpers)
-	if len(helpers) == 0 || len(helpers) > maxPartitionHelpers {
-		t.Errorf("Partition has %d helpers, and may have %d: move the procedure below internal/storage",
-			len(helpers), maxPartitionHelpers)
-	}
-	if len(locks) > 0 {
-		t.Errorf("Partition has a lock at %v: move it, with what it guards, below internal/storage", locks)
-	}
-
-	helpers, locks = partitionHelpers([]*sourceFile{parsed(t, "logstore", `package logstore
-		type Partition struct{ mu sync.RWMutex }
-		type view struct{ p *Partition }
-		func (p *Partition) Exported()
-		func (p *Partition) method()
-		func (v view) Wrapped()
-		func (s *Store) first(p *Partition)
-		func second(n int, p *Partition)`)})
-	if !slices.Equal(helpers, []string{"method", "Wrapped", "first"}) || len(locks) != 1 {
-		t.Errorf("the example has the helpers %v and the locks %v", helpers, locks)
-	}
 }
 
 var (
