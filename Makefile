@@ -79,14 +79,14 @@ stress: $(if $(TAGS),build kaas-bench)
 race-long:
 	KAAS_NIGHTLY=1 $(TEST_RACE) -timeout 2h $(TESTFLAGS) ./...
 
-## Unit tests: count the locks and atomic variables that all event loops write
 .PHONY: shared-writes
+## Unit tests: count the locks and atomic variables that all event loops write
 shared-writes:
 	internal/testkit/sharedwrites/run $(TEST) -v $(TESTFLAGS)
 
 # All that can be checked without running a broker, the quickest first.
-## Checks: workflows, scripts, repository, lint and gosec
-check: workflows scripts repository lint gosec
+## Checks: help, workflows, scripts, repository, lint and gosec
+check: help workflows scripts repository lint gosec
 
 .PHONY: scripts
 ## Checks: shellcheck on the scripts of the test image and of shared-writes
