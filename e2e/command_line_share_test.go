@@ -80,7 +80,7 @@ func TestCommandLineDrainsShareGroups(t *testing.T) {
 		out := bufio.NewReader(pipe)
 		_, err = out.Peek(1)
 		must(c.t, err)
-		<-time.After(lock * 3 / 2) // the first job outlasts the locks
+		time.Sleep(lock * 3 / 2) // the first job outlasts the locks
 		printed, err := io.ReadAll(out)
 		must(c.t, err)
 		must(c.t, cmd.Wait())

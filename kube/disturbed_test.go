@@ -182,7 +182,7 @@ func (script *disturbedScript) run(t *testing.T, at int, disturbance string) (st
 		for done < len(script.steps) {
 			done++
 			script.steps[done-1](users)
-			<-time.After(5 * limits.ReconcileRetry) // a bubble's time: it passes when everything is at rest
+			time.Sleep(5 * limits.ReconcileRetry) // a bubble's time: it passes when everything is at rest
 			synctest.Wait()
 		}
 		state = load()

@@ -93,7 +93,7 @@ func (p *Passwords) Check(ctx context.Context, host, user, password string, list
 	began := time.Now()
 	if !scram.CheckPassword(key.credentials, user, password) {
 		// The pause ignores ctx, or a client could skip it by hanging up.
-		<-time.After(httpPasswordPauses * time.Since(began))
+		time.Sleep(httpPasswordPauses * time.Since(began))
 		return fmt.Errorf("user %.100q is unknown or gave a wrong password", user)
 	}
 	p.remember(key)

@@ -87,7 +87,7 @@ func (h *httpConnections) countIn(share *budget.Share) {
 func (h *httpConnections) changed(conn net.Conn, state http.ConnState) {
 	if state == http.StateNew {
 		for !h.admit(conn) {
-			<-time.After(httpLeastStay / 10)
+			time.Sleep(httpLeastStay / 10)
 		}
 		return
 	}

@@ -38,7 +38,7 @@ func TestTrashKeepsTheOffsetsOfATransactionThatIsCommitting(t *testing.T) {
 
 	putBack := c.removeFile(c.manifest("orders"))
 	testutil.Await(t, "the topic has left the view", func() bool { return c.images.Load().Topic("orders") == nil })
-	<-time.After(200 * time.Millisecond) // long enough for a trash that does not wait
+	time.Sleep(200 * time.Millisecond) // long enough for a trash that does not wait
 	end := kmsg.NewPtrEndTxnRequest()
 	end.TransactionalID, end.Commit = name, true
 	end.ProducerID, end.ProducerEpoch = producer.ProducerID, producer.ProducerEpoch

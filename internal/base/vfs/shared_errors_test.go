@@ -79,7 +79,7 @@ func (s slowClose) Close() error {
 	err := s.File.Close()
 	if IsFull(err) {
 		close(s.taken)
-		<-time.After(20 * time.Millisecond)
+		time.Sleep(20 * time.Millisecond)
 	}
 	return err
 }

@@ -26,7 +26,7 @@ var renames sync.RWMutex
 func retryStale(call func() error) error {
 	err := call()
 	for retry := 0; err == unix.ESTALE && retry < staleRetries; retry++ {
-		<-time.After(time.Duration(retry) * stalePause)
+		time.Sleep(time.Duration(retry) * stalePause)
 		renames.Lock()
 		err = call()
 		renames.Unlock()

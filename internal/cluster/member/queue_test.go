@@ -194,13 +194,13 @@ func TestThrottleBoundsTheWaitForTheFence(t *testing.T) {
 			for range 500 {
 				workers = th.limit()
 				most = max(most, workers)
-				<-time.After(throttleInterval)
+				time.Sleep(throttleInterval)
 			}
 			fitting := int(slowFence / request)
 			if most < min(fitting, memberWorkers) || most > min(fitting+firstWorkers, memberWorkers) {
 				t.Errorf("requests of %v got up to %d workers", request, most)
 			}
-			<-time.After(2 * throttleMemory)
+			time.Sleep(2 * throttleMemory)
 			if workers := th.limit(); workers != firstWorkers {
 				t.Errorf("after a pause there are %d workers", workers)
 			}

@@ -122,7 +122,7 @@ func (l *link) serve(client net.Conn) {
 			return
 		}
 		key, version := kmsg.Key(binary.BigEndian.Uint16(request)), int16(binary.BigEndian.Uint16(request[2:]))
-		<-time.After(l.noteRequest(client, key)) // the distance
+		time.Sleep(l.noteRequest(client, key)) // the distance
 		response, err := passFrame(client, broker, func(frame []byte) []byte { return l.edit(key, version, frame) })
 		if err != nil {
 			return

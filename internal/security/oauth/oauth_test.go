@@ -145,19 +145,19 @@ func TestRotation(t *testing.T) {
 		for range 20 {
 			logins.Go(func() { accepts(t, v, sign(next, nil)) })
 		}
-		<-time.After(time.Millisecond)
+		time.Sleep(time.Millisecond)
 		accepts(t, v, sign(next, nil))
 		logins.Wait()
 		if took := v.keys.current.Load().begunAt.Sub(begun); took != jwksRefetchInterval || !accepts(t, v, sign(old, nil)) {
 			t.Errorf("the keys were read again after %v, or the old ones are lost", took)
 		}
-		<-time.After(time.Millisecond)
+		time.Sleep(time.Millisecond)
 		write(t, path, setOf(next.Public()))
 		if !accepts(t, v, sign(next, nil)) || accepts(t, v, sign(old, nil)) {
 			t.Error("an unknown key id does not bring the new keys")
 		}
 		write(t, path, []byte(`{"keys": []}`))
-		<-time.After(2 * time.Hour)
+		time.Sleep(2 * time.Hour)
 		if accepts(t, v, sign(next, nil)) {
 			t.Error("a withdrawn key survives the refresh")
 		}

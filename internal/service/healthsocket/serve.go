@@ -50,7 +50,7 @@ func Serve(state func() (ready bool, reasons string), logger *slog.Logger) (stop
 			case errors.Is(err, net.ErrClosed):
 				return
 			case err != nil:
-				<-time.After(acceptPause)
+				time.Sleep(acceptPause)
 			default:
 				answer(conn, state)
 			}

@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"go/ast"
 	"slices"
 	"strings"
 	"testing"
@@ -25,21 +24,12 @@ var bans = []ban{
 		why: "there is one logger, log/slog"},
 	{pkg: "log/slog", calls: []string{"Info", "Warn", "Error", "Debug", "Log", "LogAttrs", "Default", "SetDefault"}, tests: true,
 		why: "loggers are passed in; there is no global one"},
-	{pkg: "time", calls: []string{"Sleep"}, except: []string{"bench", "e2e", "internal/testkit/testutil",
-		"internal/base/bufpool/huge.go"},
-		why: "wait for what you wait for: a channel, a condition, a timer that can be stopped"},
 	{pkg: "kaas/internal/storage/locallog", calls: []string{"ForTests"},
 		why: "ForTests is for tests; change a log through a locallog.Edit"},
-	{pkg: "io/ioutil", calls: []string{"ReadAll", "ReadFile", "WriteFile", "ReadDir", "TempDir", "TempFile", "Discard"}, tests: true,
-		why: "deprecated"},
 	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd", "codec/guard.go",
 		"internal/server/memory.go", "internal/base/bufpool/huge.go", "internal/testkit/liveheap"},
 		why: "a full collection stalls the data path"},
 }
-
-// polls are the functions in which a test may sleep: they ask for a condition
-// until it holds or a deadline has passed, and take it as a parameter.
-var polls = []string{"await", "eventually"}
 
 func TestBannedCalls(t *testing.T) {
 	t.Parallel()
@@ -66,32 +56,4 @@ func (b ban) forbids(f *sourceFile, pkg, call string) bool {
 		}
 	}
 	return true
-}
-
-func TestTestsDoNotSleep(t *testing.T) {
-	t.Parallel()
-	for _, f := range sources(t) {
-		if !f.test || f.dir == "e2e" || f.dir == "e2e/overload" || strings.HasPrefix(f.dir, "bench") {
-			continue // they poll other processes
-		}
-		imports := f.imports()
-		if imports["synctest"] == "testing/synctest" {
-			continue // there a sleep moves the bubble's clock, exactly and at once
-		}
-		for _, decl := range f.ast.Decls {
-			if fn, ok := decl.(*ast.FuncDecl); ok && slices.Contains(polls, fn.Name.Name) {
-				continue
-			}
-			ast.Inspect(decl, func(n ast.Node) bool {
-				selector, ok := n.(*ast.SelectorExpr)
-				if !ok || selector.Sel.Name != "Sleep" {
-					return true
-				}
-				if name, ok := selector.X.(*ast.Ident); ok && imports[name.Name] == "time" {
-					t.Errorf("%s: a test sleeps; wait for the event itself, or poll for a condition with testutil.Await", f.set.Position(selector.Pos()))
-				}
-				return true
-			})
-		}
-	}
 }

@@ -50,7 +50,7 @@ func (b *tieredBroker) answer(request kmsg.Request) kmsg.Response {
 		offset := map[int64]int64{-1: 5, -4: b.localStart}[timestamp]
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset}}}}}
 	case *kmsg.FetchRequest:
-		<-time.After(time.Duration(r.MaxWaitMillis) * time.Millisecond) // a long poll that finds nothing
+		time.Sleep(time.Duration(r.MaxWaitMillis) * time.Millisecond) // a long poll that finds nothing
 		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{TopicID: id,
 			Partitions: []kmsg.FetchResponseTopicPartition{{ErrorCode: b.code, HighWatermark: 5, PreferredReadReplica: -1}}}}}
 	}

@@ -26,7 +26,7 @@ type slowResponses struct {
 func (r *slowResponses) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
 	if key == r.key.Int16() {
 		r.count.Add(1)
-		<-time.After(r.delay) // the distance
+		time.Sleep(r.delay) // the distance
 	}
 }
 
