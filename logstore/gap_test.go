@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // noteGap restarts the store as after a restore of the partition.
@@ -21,7 +21,7 @@ func (h *harness) noteGap(p *Partition) {
 	h.t.Helper()
 	dir := p.log.Path()
 	h.stop()
-	testutil.Must(h.t, partdir.NoteGap(h.s0(), dir, p.Topic()))
+	testutil.Must(h.t, recovery.NoteGap(h.s0(), dir, p.Topic()))
 	h.open()
 }
 
@@ -30,7 +30,7 @@ func putBehindGap(t testing.TB, p *Partition, b []byte) int64 {
 	t.Helper()
 	end := p.LogEndOffset()
 	offset := put(t, p, b).BaseOffset
-	if offset <= end || !partdir.EndsGap(offset) || offset >= 1<<53 {
+	if offset <= end || !recovery.EndsGap(offset) || offset >= 1<<53 {
 		t.Fatalf("the log ended at %d, and the next record has the offset %d", end, offset)
 	}
 	return offset
@@ -233,7 +233,7 @@ func TestGapSurvivesTakeovers(t *testing.T) {
 	first := incarnation(t, m, "/v/0")
 	p := first.create()
 	put(t, p, keyed(0, 1000, "a=a"))
-	testutil.Must(t, partdir.NoteGap(m, p.log.Path(), "t"))
+	testutil.Must(t, recovery.NoteGap(m, p.log.Path(), "t"))
 	second := incarnation(t, m, "/v/1")
 	p, _ = second.takeOver(first.dir(), 1)
 	third := incarnation(t, m, "/v/2")
@@ -276,7 +276,7 @@ func TestLogOpensWithoutItsListOfGaps(t *testing.T) {
 	h.noteGap(p)
 	putBehindGap(t, h.partition("t"), records("b"))
 	h.stop()
-	testutil.Must(t, vfs.OS.Remove(filepath.Join(p.log.Path(), partdir.GapsName)))
+	testutil.Must(t, vfs.OS.Remove(filepath.Join(p.log.Path(), recovery.GapsName)))
 	for _, reported := range []int64{1, 0} {
 		h.open()
 		expect(t, h.partition("t"), "a", "b")

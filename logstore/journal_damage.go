@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/base/partdir"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
 
@@ -37,7 +37,7 @@ func (s *Store) checkJournalDamage(d *logDir, c *journal.Contents, partitions []
 		return nil
 	}
 	for _, p := range partitions {
-		if err := partdir.NoteGap(s.fs, p.Path, p.Key.Topic); err != nil {
+		if err := recovery.NoteGap(s.fs, p.Path, p.Key.Topic); err != nil {
 			return errors.Join(err, c.Close())
 		}
 	}

@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // The log of these tests has batches of one record, and five of them in a segment.
@@ -80,7 +80,7 @@ func mustRefuseOnly(t *testing.T, p *Partition, want ...int64) {
 }
 
 func hasDamageFile(p *Partition) bool {
-	_, err := p.store.options.FS.Stat(filepath.Join(p.log.Path(), partdir.DamageName))
+	_, err := p.store.options.FS.Stat(filepath.Join(p.log.Path(), recovery.DamageName))
 	return err == nil
 }
 
@@ -201,14 +201,14 @@ func TestRecoveryReportsDamage(t *testing.T) {
 
 func TestDamageFileFormat1(t *testing.T) {
 	t.Parallel()
-	golden, err := os.ReadFile("testdata/" + partdir.DamageName)
+	golden, err := os.ReadFile("testdata/" + recovery.DamageName)
 	testutil.Must(t, err)
 	h := start(t)
 	p := h.partition("t", fivePayments)
 	writePayments(t, p, 7)
 	h.stop()
 	flipBits(t, p, 0, 2*paymentBytes+75)
-	name := filepath.Join(p.log.Path(), partdir.DamageName)
+	name := filepath.Join(p.log.Path(), recovery.DamageName)
 	testutil.Must(t, os.WriteFile(name, golden, 0o600))
 	h.open()
 	mustRefuseOnly(t, h.partition("t", fivePayments), 2)

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -24,11 +23,11 @@ func AbortedBefore(fsys vfs.FS, dir string, base, sizeBytes, end int64) ([]index
 
 // statesAt is AbortedBefore that also returns the state of the transactions that are open there.
 func statesAt(fsys vfs.FS, dir string, base, sizeBytes, end int64) (*producer.States, []index.AbortedTxn, error) {
-	plan, err := partdir.Read(fsys, dir, partdir.Known{})
+	plan, err := ReadPlan(fsys, dir, Known{})
 	if err != nil {
 		return nil, nil, err
 	}
-	logs := plan.Segments[:slices.IndexFunc(plan.Segments, func(g partdir.Segment) bool { return g.Base == base })+1]
+	logs := plan.Segments[:slices.IndexFunc(plan.Segments, func(g PlannedSegment) bool { return g.Base == base })+1]
 	if len(logs) == 0 {
 		return nil, nil, fmt.Errorf("%s is gone", layout.SegmentFile(dir, base, layout.LogSuffix))
 	}
@@ -69,8 +68,8 @@ func statesAt(fsys vfs.FS, dir string, base, sizeBytes, end int64) (*producer.St
 }
 
 // abortedIn applies the batches of one segment from an offset on.
-func abortedIn(fsys vfs.FS, g partdir.Segment, from, end int64, states *producer.States, aborted []index.AbortedTxn) ([]index.AbortedTxn, error) {
-	sc, err := partdir.OpenScanner(fsys, g.File)
+func abortedIn(fsys vfs.FS, g PlannedSegment, from, end int64, states *producer.States, aborted []index.AbortedTxn) ([]index.AbortedTxn, error) {
+	sc, err := OpenScanner(fsys, g.File)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,6 @@ import (
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
@@ -160,7 +159,7 @@ func (t *Task) copyAside(f io.ReaderAt, at, size, from, to int64) (name string, 
 		return "", err
 	}
 	t.SetAsideBytes += size - at
-	t.plan.SetAside = append(t.plan.SetAside, partdir.Range{From: from, To: to, File: name})
+	t.plan.SetAside = append(t.plan.SetAside, Range{From: from, To: to, File: name})
 	return name, t.FS.SyncDir(t.Dir)
 }
 
@@ -189,12 +188,12 @@ func (t *Task) removeFiles(base int64, suffixes ...string) error {
 
 // FindEndOffset is the offset after the last batch of a partition's directory. It changes nothing.
 func FindEndOffset(fsys vfs.FS, dir string) (int64, error) {
-	plan, err := partdir.Read(fsys, dir, partdir.Known{})
+	plan, err := ReadPlan(fsys, dir, Known{})
 	if err != nil || len(plan.Segments) == 0 {
 		return 0, err
 	}
 	g := plan.Segments[len(plan.Segments)-1]
-	sc, err := partdir.OpenScanner(fsys, g.File)
+	sc, err := OpenScanner(fsys, g.File)
 	if err != nil {
 		return 0, err
 	}

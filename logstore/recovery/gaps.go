@@ -1,212 +1,214 @@
 package recovery
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
+	"time"
 
-	"kaas/codec/batch"
+	"kaas/internal/base/limits"
+	"kaas/internal/base/offsetgap"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/journal"
-	"kaas/logstore/layout"
-	"kaas/logstore/logfile"
 )
 
-// gap is a range of offsets that no segment holds.
-type gap struct {
-	from, to int64
-	before   *Segment
+// A log that has lost its end does not know which offsets it had given out. So that none of them
+// names a second record, it goes on behind a gap:
+//
+//  1. Whoever finds or causes the loss calls NoteGap.
+//  2. The next recovery places the gap, from the log end to an offset that it takes from the clock,
+//     and raises the leader epoch. The log end stays, so an idle partition shows no lag.
+//  3. The first append of records begins a segment at the end of the gap.
+//
+// docs/dev/formats/gaps.md has the format.
+
+// GapsName is the file of a partition that has gaps.
+const GapsName = "kaas-gaps"
+
+const (
+	// gapOffsetsPerMs is how fast the ends of gaps advance. A partition that takes fewer records,
+	// on average since its last gap, stays below the next one. Offsets reach 2^53, from where
+	// JavaScript cannot tell them apart, in 2089.
+	gapOffsetsPerMs = 1 << 12
+	// The ends of gaps lie between these two, whatever the clock says.
+	firstGapEnd = offsetgap.FirstEnd
+	lastGapEnd  = 1<<53 - 1<<48
+	// blindGapOffsets is the least size of a gap in a log that is ahead of the clock.
+	blindGapOffsets = 1 << 40
+)
+
+var gapClockStartMs = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+
+// Gaps is the content of kaas-gaps. Its methods do not change it.
+type Gaps struct {
+	// Due says that a gap has yet to be placed.
+	Due bool
+	// LeaderEpoch is the least epoch of the log.
+	LeaderEpoch int32
+	// Ranges ascend, and are the offsets that need not be in any segment. Only transaction markers
+	// and a batch without records can be at the start of one.
+	Ranges []Range
 }
 
-// fillGaps reports the offsets that the log has lost and puts a placeholder segment in their place.
-// filled says that files have changed.
-func (t *Task) fillGaps() (filled bool, err error) {
-	if err := t.checkFirstSegment(); err != nil {
-		return false, err
+// EndsGap reports whether a gap may end at an offset. It lets a mirror tell one from compaction.
+func EndsGap(offset int64) bool { return offset >= firstGapEnd && offset%gapOffsetsPerMs == 0 }
+
+// gapEnd goes by the clock, so that it is also above what any other copy of the log has reached,
+// such as an earlier restore of the same backup.
+func gapEnd(logEnd, nowMs int64) int64 {
+	byClock := max(min(nowMs-gapClockStartMs, lastGapEnd/gapOffsetsPerMs), 0) * gapOffsetsPerMs
+	if byClock > max(logEnd, firstGapEnd) && byClock < lastGapEnd {
+		return byClock
 	}
-	all := t.log.Segments
-	var gaps []gap
-	missing := func(from, to int64, before *Segment) {
-		for _, r := range t.plan.Gaps.Outside(from, to) {
-			gaps = append(gaps, gap{r.From, r.To, before})
-		}
-	}
-	for i, g := range all[:len(all)-1] {
-		next := all[i+1].BaseOffset
-		if t.plan.MayEndEarly(g.BaseOffset, next) {
-			continue
-		}
-		missing(t.sealedEnd(g, t.plan.Gaps.Before(next)), next, g)
-	}
-	for _, h := range gaps {
-		if err := t.refuseLoss(h.from, h.to); err != nil {
-			return false, err
-		}
-	}
-	floor := t.plan.Acknowledged
-	if !t.knownUnacknowledged(t.log.EndOffset) {
-		floor = t.plan.EndFloor()
-	}
-	if t.log.EndOffset < t.plan.Acknowledged && floor > t.log.EndOffset {
-		if err := t.noteUnknownEnd(); err != nil {
-			return false, err
-		}
-	}
-	if floor > t.log.EndOffset {
-		// The name of the new active segment keeps the log end, whatever happens to the rest.
-		if err := vfs.WriteFileAtomic(t.FS, layout.SegmentFile(t.Dir, floor, layout.LogSuffix), t.Dir, nil); err != nil {
-			return false, err
-		}
-		missing(t.log.EndOffset, floor, t.log.Active())
-	} else if err := t.checkLastSegment(); err != nil {
-		return false, err
-	}
-	for _, h := range gaps {
-		if err := t.StopCopy(h.from, h.to); err != nil {
-			return false, err
-		}
-		if err := checkpoint.NoteLost(t.FS, t.Dir, h.from, h.to); err != nil {
-			return false, err
-		}
-		if h.from < t.plan.Acknowledged {
-			if err := t.noteLost(h.from, h.to); err != nil {
-				return false, err
-			}
-		}
-		if err := t.keepJournaled(h); err != nil {
-			return false, err
-		}
-		if err := t.writePlaceholder(h); err != nil {
-			return false, err
-		}
-		t.Gaps++
-		t.Logger.Error("records are missing from the log: consumers skip their offsets, which are not used again",
-			"dir", t.Dir, "firstOffset", h.from, "lastOffset", h.to-1, "remedy", RepairAdvice)
-	}
-	return len(gaps) > 0 || floor > t.log.EndOffset, nil
+	above := max(logEnd, firstGapEnd) / gapOffsetsPerMs * gapOffsetsPerMs
+	return above + blindGapOffsets + max(nowMs, 0)%(blindGapOffsets/gapOffsetsPerMs)*gapOffsetsPerMs
 }
 
-func (t *Task) noteLost(from, to int64) error {
-	if t.Lost == nil {
-		return nil
-	}
-	return t.Lost(t.plan.TopicID, from, to)
+// Placed returns the gaps with one that begins at the log end and exceeds any loss.
+func (g Gaps) Placed(logStart, logEnd, nowMs int64) Gaps {
+	g.Due = false
+	return g.With(logStart, logEnd, max(gapEnd(logEnd, nowMs), g.ResumeAt()))
 }
 
-// checkFirstSegment reports segments that are missing at the start of the log.
-func (t *Task) checkFirstSegment() error {
-	first := t.log.Segments[0].BaseOffset
-	if err := t.refuseLoss(t.plan.MissingFrom(first), first); err != nil {
-		return err
-	}
-	if err := t.noteLostStart(first); err != nil {
-		return err
-	}
-	if from := t.plan.MissingFrom(first); from < first {
-		if err := t.StopCopy(from, first); err != nil {
-			return err
+// With returns the gaps with one from the log end to an offset. It replaces a gap that the log has
+// not passed, and leaves out those that no consumer can be in any more.
+func (g Gaps) With(logStart, logEnd, to int64) Gaps {
+	added := Range{From: logEnd, To: to}
+	var kept []Range
+	for _, r := range g.Ranges {
+		if r.To > logEnd {
+			added.From = min(added.From, r.From)
+		} else if r.To >= logStart {
+			kept = append(kept, r)
 		}
-		if err := t.noteLost(from, first); err != nil {
-			return err
+	}
+	g.Ranges = append(kept, added)
+	return g
+}
+
+// Including returns the gaps with offsets in the middle of the log that no segment has.
+func (g Gaps) Including(from, to int64) Gaps {
+	at, _ := slices.BinarySearchFunc(g.Ranges, from, func(r Range, from int64) int {
+		return cmp.Compare(r.From, from)
+	})
+	g.Ranges = slices.Insert(slices.Clone(g.Ranges), at, Range{From: from, To: to})
+	return g
+}
+
+// ResumeAt is the end of the last gap, or 0. No new record gets a lower offset.
+func (g Gaps) ResumeAt() int64 {
+	if n := len(g.Ranges); n > 0 {
+		return g.Ranges[n-1].To
+	}
+	return 0
+}
+
+// Past returns the first offset from this one on that is in no gap.
+func (g Gaps) Past(offset int64) int64 {
+	for _, r := range g.Ranges {
+		if r.From <= offset && offset < r.To {
+			offset = r.To
 		}
-		t.Gaps++
-		t.Logger.Error("the first segments of the log are missing: it starts after them",
-			"dir", t.Dir, "firstOffset", from, "lastOffset", first-1, "remedy", LostStartAdvice)
+	}
+	return offset
+}
+
+// Before returns the offset that the segments before next must reach. That is next itself, unless
+// a gap ends there.
+func (g Gaps) Before(next int64) int64 {
+	for _, r := range g.Ranges {
+		if r.From < next && next <= r.To {
+			return r.From
+		}
+	}
+	return next
+}
+
+// Outside returns the parts of the offsets [from, to) that are in no gap.
+func (g Gaps) Outside(from, to int64) (parts []Range) {
+	for _, r := range g.Ranges {
+		if end := min(r.From, to); from < end {
+			parts = append(parts, Range{From: from, To: end})
+		}
+		from = max(from, r.To)
+	}
+	if from < to {
+		parts = append(parts, Range{From: from, To: to})
+	}
+	return parts
+}
+
+// List returns the ranges.
+func (g Gaps) List() (list offsetgap.List) {
+	for _, r := range g.Ranges {
+		list = append(list, offsetgap.Range{From: r.From, To: r.To})
+	}
+	return list
+}
+
+// Encode returns the contents of the file.
+func (g Gaps) Encode() []byte {
+	numbers := []int64{0, int64(g.LeaderEpoch)}
+	if g.Due {
+		numbers[0] = 1
+	}
+	for _, r := range g.Ranges {
+		numbers = append(numbers, r.From, r.To)
+	}
+	return encodeNumbers(numbers...)
+}
+
+// DecodeGaps reads what Encode has returned. A damaged file may have announced a gap, so one is due.
+func DecodeGaps(content []byte) (Gaps, error) {
+	n, err := decodeNumbers(GapsName, content, 2)
+	if err != nil {
+		return Gaps{Due: true}, err
+	}
+	g := Gaps{Due: n[0] != 0, LeaderEpoch: int32(n[1])}
+	for rest := n[2:]; len(rest) >= 2; rest = rest[2:] {
+		g.Ranges = append(g.Ranges, Range{From: rest[0], To: rest[1]})
+	}
+	return g, nil
+}
+
+// ReadGaps is DecodeGaps for the file of a partition's directory. Without one there are no gaps.
+func ReadGaps(fsys vfs.FS, dir string) (Gaps, error) {
+	content, err := vfs.ReadFile(fsys, filepath.Join(dir, GapsName), limits.StoreFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Gaps{}, nil
+	}
+	if err != nil {
+		return Gaps{}, err
+	}
+	return DecodeGaps(content)
+}
+
+// Write durably replaces the file of a partition's directory.
+func (g Gaps) Write(fsys vfs.FS, dir string) error {
+	if err := vfs.WriteFileAtomic(fsys, filepath.Join(dir, GapsName), dir, g.Encode()); err != nil {
+		return fmt.Errorf("cannot write %s, which keeps lost offsets from being used again: %w",
+			GapsName, err)
 	}
 	return nil
 }
 
-// checkLastSegment reports a last segment that is missing when nothing tells how many records it had.
-func (t *Task) checkLastSegment() error {
-	g, end := t.log.Active(), t.log.EndOffset
-	rolled := t.plan.Has(g.BaseOffset, layout.SumsSuffix) && slices.Contains(t.plan.Snapshots, end) && g.SizeBytes > 0
-	if rolled || slices.Contains(t.plan.Orphans, end) {
-		if err := t.noteUnknownEnd(); err != nil {
-			return err
-		}
-		t.Gaps++
-		t.Logger.Error("the last segment of the log is missing, and it is unknown whether it held records",
-			"file", layout.SegmentFile(t.Dir, end, layout.LogSuffix))
+// NoteGap durably makes the next recovery of a partition's directory place a gap. Call it before
+// the evidence of the loss is gone.
+//
+// The coordinators' logs get none, because no client keeps a position in them.
+func NoteGap(fsys vfs.FS, dir, topic string) error {
+	if slices.Contains(coordinatorTopics, topic) {
+		return nil
 	}
-	return t.unseal(g)
-}
-
-// sealedEnd is the offset after the last batch of a sealed segment. As a rule it reads only the headers
-// after the last index entry. A segment that cannot be read is reported and left as it is.
-func (t *Task) sealedEnd(g *Segment, next int64) int64 {
-	if g.walked {
-		return g.EndOffset
-	}
-	_, at, _ := t.plan.LastIndexEntry(g.BaseOffset)
-	if last, _, err := t.lastHeader(g, at); err == nil && last != nil && last.LastOffset()+1 == next {
-		return next
-	}
-	last, at, err := t.lastHeader(g, 0)
-	if err == nil && last == nil {
-		return g.BaseOffset
-	}
-	intactBytes, offset := at, g.BaseOffset
-	if err != nil && last != nil {
-		intactBytes, offset = at+int64(last.SizeBytes()), last.LastOffset()+1
-	} else if last != nil {
-		offset = last.BaseOffset()
-	}
-	if err == nil && last.LastOffset()+1 < next { // a flipped bit in the header must not pass for a gap
-		last = make(batch.View, last.SizeBytes())
-		if _, err = g.file.ReadAt(last, at); err == nil {
-			err = last.Validate()
-		}
-	}
-	if err != nil {
-		t.Gaps++
-		t.log.Damaged = append(t.log.Damaged, g.BaseOffset)
-		t.Logger.Error("the end of a segment cannot be read, and consumers stop there: "+RepairAdvice,
-			"file", g.path(layout.LogSuffix), "intactBytes", intactBytes, "offset", offset, "error", err)
-		return next
-	}
-	return last.LastOffset() + 1
-}
-
-// lastHeader walks from a position to the end of the segment and returns the last header, or nil, and its position.
-func (t *Task) lastHeader(g *Segment, from int64) (last batch.View, position int64, err error) {
-	f, err := t.open(g)
-	if err != nil {
-		return nil, 0, err
-	}
-	sc := logfile.Scanner{File: f, At: from, Size: g.SizeBytes, HeadersOnly: true}
-	defer sc.Close()
-	for end := g.BaseOffset; ; end = last.LastOffset() + 1 {
-		v, at, err := sc.Next()
-		if v == nil || err != nil {
-			return last, position, err
-		}
-		if v.BaseOffset() < end {
-			return last, position, logfile.ErrTorn
-		}
-		last, position = append(last[:0], v...), at
-	}
-}
-
-// keepJournaled sets aside the batches of a gap that the commit journal holds, because the journal is
-// removed after the start.
-func (t *Task) keepJournaled(h gap) error {
-	var errs []error
-	for _, source := range t.plan.Journals {
-		errs = append(errs, t.SetJournaledAside(source, h.from, h.to))
-	}
-	return errors.Join(errs...)
-}
-
-// SetJournaledAside copies what a commit journal holds of the offsets [from, to) into a .damaged file.
-func (t *Task) SetJournaledAside(source journal.Partition, from, to int64) error {
-	records, err := source.Records(from, to)
-	if err != nil || len(records) == 0 {
+	g, err := ReadGaps(fsys, dir)
+	if err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
 		return err
 	}
-	name, err := t.copyAside(bytes.NewReader(records), 0, int64(len(records)), batch.View(records).BaseOffset(), to)
-	if err == nil {
-		t.Logger.Error("records of the commit journal have no segment to go into: set aside and not served", "bytes", len(records), "setAside", name)
-	}
-	return err
+	g.Due = true
+	return g.Write(fsys, dir)
 }
+
+var coordinatorTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"kaas/internal/base/offsetgap"
-	"kaas/internal/base/partdir"
 	"kaas/logstore/checkpoint"
 )
 
@@ -18,10 +17,10 @@ func (t *Task) noteUnknownEnd() error {
 }
 
 func (t *Task) noteGap() (err error) {
-	if err := partdir.NoteGap(t.FS, t.Dir, t.plan.Key.Topic); err != nil {
+	if err := NoteGap(t.FS, t.Dir, t.plan.Key.Topic); err != nil {
 		return err
 	}
-	t.plan.Gaps, err = partdir.ReadGaps(t.FS, t.Dir)
+	t.plan.Gaps, err = ReadGaps(t.FS, t.Dir)
 	return err
 }
 

@@ -12,7 +12,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -189,7 +188,7 @@ func (t *Task) abortedInGap(h gap) (aborted []index.AbortedTxn, complete bool) {
 			bases = append(bases, base)
 		}
 	}
-	complete = slices.Contains(bases[1:], h.from) || slices.ContainsFunc(t.plan.SetAside, func(r partdir.Range) bool { return r.From == h.from })
+	complete = slices.Contains(bases[1:], h.from) || slices.ContainsFunc(t.plan.SetAside, func(r Range) bool { return r.From == h.from })
 	for _, at := range t.plan.Snapshots { // there is one at the base offset of each segment
 		complete = complete && (at <= h.from || at >= h.to || slices.Contains(bases, at))
 	}
@@ -208,7 +207,7 @@ func (t *Task) abortedInGap(h gap) (aborted []index.AbortedTxn, complete bool) {
 // markersSetAside tells for each producer whether its first intact marker in the gap is a commit.
 func (t *Task) markersSetAside(h gap) (map[int64]bool, error) {
 	committed := map[int64]bool{}
-	slices.SortStableFunc(t.plan.SetAside, func(a, b partdir.Range) int { return cmp.Compare(a.From, b.From) })
+	slices.SortStableFunc(t.plan.SetAside, func(a, b Range) int { return cmp.Compare(a.From, b.From) })
 	w := logscan.Walker{FailOnEIO: true}
 	note := func(b logscan.Batch) {
 		id := b.Header.ProducerID()
@@ -223,7 +222,7 @@ func (t *Task) markersSetAside(h gap) (map[int64]bool, error) {
 		if r.From < h.from || r.From >= h.to {
 			continue
 		}
-		sc, err := partdir.OpenScanner(t.FS, r.File)
+		sc, err := OpenScanner(t.FS, r.File)
 		if err != nil {
 			return nil, err
 		}

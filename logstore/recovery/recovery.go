@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/readback"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
@@ -84,7 +83,7 @@ type Task struct {
 	// Unnoted are lost offsets that a full disk has kept out of kaas-lost.
 	Unnoted checkpoint.LostRange
 
-	plan      partdir.Plan // of the last look at the directory
+	plan      Plan // of the last look at the directory
 	log       Log
 	kept      *journal.Contents // plan.Kept, open for writing it into the segments; nil: none
 	scanned   bool              // some bytes after the recovery point were looked at
@@ -128,7 +127,7 @@ type Log struct {
 	// Mirror is nil unless the partition has followed a source.
 	Mirror *checkpoint.Mirror
 	// Gaps are the offsets that are left unused after a loss.
-	Gaps partdir.Gaps
+	Gaps Gaps
 
 	// Remote are the segments from LogStart to the first of Segments; nil: there are none, or RemoteLost is set.
 	Remote *remotelog.File
@@ -196,8 +195,8 @@ func (t *Task) run() error {
 		return err
 	}
 	t.log.TopicID = id
-	id = partdir.Identify(id, t.TopicID)
-	if !partdir.Describes(t.TopicID, id) {
+	id = Identify(id, t.TopicID)
+	if !Describes(t.TopicID, id) {
 		if t.Durable >= 0 {
 			return fmt.Errorf("%s belongs to topic id %s now, it was %s", t.Dir, checkpoint.UUIDString(id), checkpoint.UUIDString(t.TopicID))
 		}
@@ -244,9 +243,9 @@ func (t *Task) run() error {
 
 // Known is what the task knows from outside the directory about a log with a topic id, for those who
 // read the directory as Run would.
-func (t *Task) Known(key checkpoint.Key, id [16]byte) partdir.Known {
-	k := partdir.Known{Key: key, TopicID: id, CleanedTo: -1, UsedByKafka: t.UsedByKafka, Journal: t.Journal}
-	if partdir.Describes(t.TopicID, id) {
+func (t *Task) Known(key checkpoint.Key, id [16]byte) Known {
+	k := Known{Key: key, TopicID: id, CleanedTo: -1, UsedByKafka: t.UsedByKafka, Journal: t.Journal}
+	if Describes(t.TopicID, id) {
 		k.Point, k.LogStart, k.CleanedTo = t.Point, t.LogStart, t.CleanedTo
 		k.Acknowledged, k.StartKnown, k.ListedStart = t.Acknowledged, t.StartKnown, t.ListedStart
 	}
@@ -254,8 +253,8 @@ func (t *Task) Known(key checkpoint.Key, id [16]byte) partdir.Known {
 }
 
 // begin finishes the swaps, and takes over what the directory adds to the checkpoints.
-func (t *Task) begin(known partdir.Known) error {
-	plan, err := partdir.Read(t.FS, t.Dir, known)
+func (t *Task) begin(known Known) error {
+	plan, err := ReadPlan(t.FS, t.Dir, known)
 	if err != nil {
 		return err
 	}
@@ -264,7 +263,7 @@ func (t *Task) begin(known partdir.Known) error {
 		changed, err = true, t.Restore(known.TopicID)
 	}
 	if err == nil && changed {
-		plan, err = partdir.Read(t.FS, t.Dir, known)
+		plan, err = ReadPlan(t.FS, t.Dir, known)
 	}
 	if err != nil {
 		return err
@@ -286,7 +285,7 @@ func (t *Task) begin(known partdir.Known) error {
 
 // lookAgain makes a new plan after a repair, which may have removed the evidence of the old one.
 func (t *Task) lookAgain() error {
-	plan, err := partdir.Read(t.FS, t.Dir, t.plan.Known)
+	plan, err := ReadPlan(t.FS, t.Dir, t.plan.Known)
 	if err != nil {
 		return err
 	}
@@ -408,7 +407,7 @@ func (t *Task) openSegments() error {
 		if err := f.Close(); err != nil {
 			return err
 		}
-		all = append(all, partdir.Segment{Base: start})
+		all = append(all, PlannedSegment{Base: start})
 		t.log.DirUnsynced = true
 	}
 	for i, planned := range all {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
@@ -17,9 +16,9 @@ func (t *Task) loadRemote() (err error) {
 		return nil
 	}
 	t.log.Remote, err = t.plan.ReadRemote()
-	if errors.Is(err, partdir.ErrRemoteLost) {
+	if errors.Is(err, ErrRemoteLost) {
 		t.log.RemoteLost = err
-		t.Logger.Error("records before the first local segment cannot be read", "dir", t.Dir, "reason", err, "remedy", partdir.RemoteAdvice)
+		t.Logger.Error("records before the first local segment cannot be read", "dir", t.Dir, "reason", err, "remedy", RemoteAdvice)
 	} else if err != nil {
 		return err
 	} else if t.log.Remote == nil {

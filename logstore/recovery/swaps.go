@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"log/slog"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
 )
@@ -35,7 +34,7 @@ func RemoveSegment(fsys vfs.FS, dir string, baseOffset int64, suffix string) err
 // FinishSwaps completes the compactions that were interrupted in a partition's directory, and sets stray
 // swap files aside. It renames and removes files, and writes none.
 func FinishSwaps(fsys vfs.FS, logger *slog.Logger, dir string) error {
-	plan, err := partdir.Read(fsys, dir, partdir.Known{})
+	plan, err := ReadPlan(fsys, dir, Known{})
 	if err == nil {
 		_, err = (&Task{FS: fsys, Logger: logger, Dir: dir}).finishSwaps(plan)
 	}
@@ -43,7 +42,7 @@ func FinishSwaps(fsys vfs.FS, logger *slog.Logger, dir string) error {
 }
 
 // finishSwaps carries out the verdicts on the swap files. Each step can be done again.
-func (t *Task) finishSwaps(plan *partdir.Plan) (changed bool, err error) {
+func (t *Task) finishSwaps(plan *Plan) (changed bool, err error) {
 	if len(plan.Swaps)+len(plan.UnusedSwapFiles) == 0 {
 		return false, nil
 	}
@@ -68,8 +67,8 @@ func (t *Task) finishSwaps(plan *partdir.Plan) (changed bool, err error) {
 	return true, t.FS.SyncDir(t.Dir)
 }
 
-func (t *Task) setSwapAside(s partdir.Swap) error {
-	sc, err := partdir.OpenScanner(t.FS, s.File)
+func (t *Task) setSwapAside(s Swap) error {
+	sc, err := OpenScanner(t.FS, s.File)
 	if err != nil {
 		return err
 	}
@@ -87,7 +86,7 @@ func (t *Task) setSwapAside(s partdir.Swap) error {
 
 // finishSwap puts <base>.log.swap into the place of the segments that it covers. While <base>.log is there its side files
 // are the old ones, because they were moved aside before it; afterwards they are new.
-func (t *Task) finishSwap(s partdir.Swap, hasLength bool) error {
+func (t *Task) finishSwap(s Swap, hasLength bool) error {
 	for _, old := range s.Old {
 		if err := RemoveSegment(t.FS, t.Dir, old, ""); err != nil {
 			return err

@@ -3,7 +3,6 @@ package recovery
 import (
 	"slices"
 
-	"kaas/internal/base/partdir"
 	"kaas/logstore/layout"
 )
 
@@ -12,7 +11,7 @@ import (
 // Only the active segment can have bytes in memory. An empty segment after it is left of a roll that
 // was never committed, and is removed.
 func (t *Task) overlayUnwritten() error {
-	name := func(g partdir.Segment) string { return layout.SegmentFile(t.Dir, g.Base, layout.LogSuffix) }
+	name := func(g PlannedSegment) string { return layout.SegmentFile(t.Dir, g.Base, layout.LogSuffix) }
 	for _, g := range slices.Backward(t.plan.Segments) {
 		if name(g) == t.Unwritten.File {
 			t.Stop = nil

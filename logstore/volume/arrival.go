@@ -3,10 +3,10 @@ package volume
 import (
 	"path/filepath"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // A recovery without a recovery point takes a damaged batch for the end of its segment, and stops
@@ -15,7 +15,7 @@ import (
 
 // StateOfStray returns what a clean stop would have recorded of a directory that was set aside.
 func (d *Dir) StateOfStray(key checkpoint.Key, dir string) (*State, error) {
-	plan, err := partdir.Read(d.fs, dir, partdir.Known{Key: key, CleanedTo: -1})
+	plan, err := recovery.ReadPlan(d.fs, dir, recovery.Known{Key: key, CleanedTo: -1})
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (d *Dir) NoteArrivals(st *State, found []Partition) {
 		if _, listed := st.Listed[f.Key]; listed || st.Ends[f.Key] != nil {
 			continue
 		}
-		if plan, err := partdir.Read(d.fs, f.Path, partdir.Known{Key: f.Key, CleanedTo: -1}); err == nil {
+		if plan, err := recovery.ReadPlan(d.fs, f.Path, recovery.Known{Key: f.Key, CleanedTo: -1}); err == nil {
 			st.RecoveryPoints[f.Key] = []int64{d.provePoint(plan)}
 		}
 	}
@@ -45,7 +45,7 @@ func (d *Dir) NoteArrivals(st *State, found []Partition) {
 
 // provePoint goes by the sums of the sealed segments, which are written after those were synced. It
 // records the result for a crash before the next checkpoint.
-func (d *Dir) provePoint(plan *partdir.Plan) int64 {
+func (d *Dir) provePoint(plan *recovery.Plan) int64 {
 	point := plan.Point
 	for _, g := range plan.Segments {
 		if g.Next > point && !plan.HasSums(g.Base) {
@@ -56,7 +56,7 @@ func (d *Dir) provePoint(plan *partdir.Plan) int64 {
 	if point == plan.Point || plan.HandoverErr != nil {
 		return point
 	}
-	h := partdir.Handover{
+	h := recovery.Handover{
 		Point: point, LogStart: plan.LogStart, CleanedTo: plan.CleanedTo,
 		Acknowledged: plan.Acknowledged, LinkedBelow: plan.LinkedBelow,
 	}

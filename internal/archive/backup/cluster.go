@@ -17,7 +17,6 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/base/limits"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
@@ -26,6 +25,7 @@ import (
 	"kaas/internal/k8s/resourcecache"
 	"kaas/internal/service/trash"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/meta"
 )
 
@@ -136,7 +136,7 @@ func (c *cluster) find(held map[logKey]place, topic *assignment.Topic, index int
 
 func (c *cluster) findIncoming(id assignment.IncarnationID, name string) (p place, found bool, err error) {
 	for number, dir := range c.pool.Dirs(id) {
-		p = place{volume: logVolume(dir), logDir: number, checkpoints: partdir.Known{CleanedTo: -1}}
+		p = place{volume: logVolume(dir), logDir: number, checkpoints: recovery.Known{CleanedTo: -1}}
 		p.path = filepath.Join(dir, layout.IncomingName, name)
 		if found, err = p.volume.Exists(p.path); found || err != nil {
 			break

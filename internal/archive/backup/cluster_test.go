@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // withoutResources stands in for the caches of brokers, which these tests do not start.
@@ -99,7 +99,7 @@ func TestArchiverFollowsATakeover(t *testing.T) {
 	}
 	successor := &fixture{t: t, data: pool.Home().IncarnationDir(2)}
 	testutil.Must(t, os.CopyFS(filepath.Join(successor.data, "t-0"), os.DirFS(filepath.Join(holder.data, "t-0"))))
-	successor.write(layout.SegmentFile("t-0", 4, layout.LengthSuffix), partdir.Length{SizeBytes: info.Size(), EndOffset: 5}.Encode())
+	successor.write(layout.SegmentFile("t-0", 4, layout.LengthSuffix), recovery.Length{SizeBytes: info.Size(), EndOffset: 5}.Encode())
 	successor.append("t-0", 5, nil)
 	update(func(c *assignment.Change, topic *assignment.Topic) {
 		topic.Partitions[0].Holder = c.AddIncarnation(assignment.Incarnation{NodeID: 5, Phase: assignment.Running}).ID
@@ -135,7 +135,7 @@ func TestSegmentThatATakeoverSplitsIsReplaced(t *testing.T) {
 	a.follows()
 	want := a.stored()
 
-	length := partdir.Length{SizeBytes: int64(len(batches(3, 4))), EndOffset: 4}
+	length := recovery.Length{SizeBytes: int64(len(batches(3, 4))), EndOffset: 4}
 	f.write(layout.SegmentFile("orders-0", 3, layout.LengthSuffix), length.Encode())
 	sums := layout.SegmentFile(filepath.Join(f.data, "orders-0"), 3, layout.SumsSuffix)
 	testutil.Must(t, os.Remove(sums))

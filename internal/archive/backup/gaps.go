@@ -7,8 +7,8 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/absence"
-	"kaas/internal/base/partdir"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/recovery"
 )
 
 // A log that does not know how much it has lost, as after the loss of its log directory, notes no lost
@@ -21,7 +21,7 @@ func (l *partitionLog) readGaps() error {
 	if l.gaps != nil {
 		return nil
 	}
-	gaps, err := partdir.ReadGaps(l.fs(), l.path)
+	gaps, err := recovery.ReadGaps(l.fs(), l.path)
 	if err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
 		return whileReading(err)
 	}
@@ -84,19 +84,19 @@ func (p *tracked) withOwnGaps(files []bucket.File, segments []*bucket.Segment) [
 	}
 	// The volume loses its file together with a directory.
 	for _, r := range own.Ranges {
-		overlaps := func(other partdir.Range) bool { return other.From < r.To && r.From < other.To }
+		overlaps := func(other recovery.Range) bool { return other.From < r.To && r.From < other.To }
 		if n := headLength(segments, r.To); n > 0 && n < len(segments) && !slices.ContainsFunc(ranges, overlaps) {
 			ranges = append(ranges, r)
 		}
 	}
-	ranges = slices.DeleteFunc(ranges, func(r partdir.Range) bool { return r.From >= r.To })
-	slices.SortFunc(ranges, func(a, b partdir.Range) int { return cmp.Compare(a.From, b.From) })
+	ranges = slices.DeleteFunc(ranges, func(r recovery.Range) bool { return r.From >= r.To })
+	slices.SortFunc(ranges, func(a, b recovery.Range) int { return cmp.Compare(a.From, b.From) })
 	if slices.Equal(ranges, gaps.Ranges) {
 		return files
 	}
 	gaps.Ranges = ranges
-	files = slices.DeleteFunc(files, func(f bucket.File) bool { return f.Path == partdir.GapsName })
-	files = append(files, bucket.File{Path: partdir.GapsName, Mode: 0o644, Content: gaps.Encode()})
+	files = slices.DeleteFunc(files, func(f bucket.File) bool { return f.Path == recovery.GapsName })
+	files = append(files, bucket.File{Path: recovery.GapsName, Mode: 0o644, Content: gaps.Encode()})
 	slices.SortFunc(files, func(a, b bucket.File) int { return cmp.Compare(a.Path, b.Path) })
 	return files
 }

@@ -18,10 +18,10 @@ import (
 	"kaas/internal/base/absence"
 	"kaas/internal/base/contain"
 	"kaas/internal/base/crc32c"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // job uploads the sealed segments of one partition as objects, and gathers what is left in packs into
@@ -109,7 +109,7 @@ func replaces(segments []*bucket.Segment, base, next, sizeBytes int64, lost []ab
 
 // candidate is a file that the job will upload.
 type candidate struct {
-	partdir.Segment
+	recovery.PlannedSegment
 	stamp stamp
 	// rewrites says that it has other bytes than the segments that it replaces.
 	rewrites bool
@@ -155,7 +155,7 @@ func (j *job) chunkStart(s *bucket.Segment) int {
 func (j *job) hasObject(s *bucket.Segment) bool { return isObject(s) && j.missing.firstIn(s) < 0 }
 
 // continuesEntry reports whether the log still has the entry's last batch. Only a round can judge one that does not.
-func (j *job) continuesEntry(plan *partdir.Plan) bool {
+func (j *job) continuesEntry(plan *recovery.Plan) bool {
 	for _, s := range slices.Backward(j.entry.Segments) {
 		if s.SizeBytes == 0 {
 			continue
@@ -175,10 +175,10 @@ func (j *job) continuesEntry(plan *partdir.Plan) bool {
 // choose returns the sealed, durable segments that the entry does not have as objects. The cleaner goes from
 // old to new, and a later segment may lack a tombstone for a record of an earlier one. So its output is taken
 // only up to the first that has to be left out.
-func (j *job) choose(ctx context.Context, plan *partdir.Plan) (candidates []candidate) {
+func (j *job) choose(ctx context.Context, plan *recovery.Plan) (candidates []candidate) {
 	segments, blocked := j.entry.Segments, false
 	for _, c := range j.stampSealed(plan) {
-		g, stored := c.Segment, j.entry.Segment(c.Base)
+		g, stored := c.PlannedSegment, j.entry.Segment(c.Base)
 		sizeBytes := g.Limit(int64(c.stamp.sizeBytes))
 		from, to, fits := replaces(segments, g.Base, g.Next, sizeBytes, j.lost, j.direct)
 		c.rewrites = stored == nil || stored.SizeBytes != sizeBytes || to-from != 1
@@ -211,12 +211,12 @@ func (j *job) choose(ctx context.Context, plan *partdir.Plan) (candidates []cand
 
 // stampSealed returns the sealed segments that may differ from their objects. It goes against the
 // cleaner's direction, so that no stamp is from an earlier compaction than those after it.
-func (j *job) stampSealed(plan *partdir.Plan) (sealed []candidate) {
+func (j *job) stampSealed(plan *recovery.Plan) (sealed []candidate) {
 	all := j.deep || j.direct || plan.CleanedTo >= 0
 	for _, g := range slices.Backward(plan.Segments[:len(plan.Segments)-1]) {
 		stored := j.entry.Segment(g.Base)
 		if all || g.Swapping || stored == nil || plan.Gaps.Past(stored.End) != plan.Gaps.Past(g.Next) || !j.hasObject(stored) {
-			sealed = append(sealed, candidate{Segment: g, stamp: stampOf(j.log.volume, g.File)})
+			sealed = append(sealed, candidate{PlannedSegment: g, stamp: stampOf(j.log.volume, g.File)})
 		}
 	}
 	slices.Reverse(sealed)
@@ -231,7 +231,7 @@ func sizeOf(segments []*bucket.Segment) (sum int64) {
 }
 
 // putSegments uploads several at once, and delivers them in order.
-func (j *job) putSegments(ctx context.Context, plan *partdir.Plan, candidates []candidate) (uploaded map[int64]bool, failure error) {
+func (j *job) putSegments(ctx context.Context, plan *recovery.Plan, candidates []candidate) (uploaded map[int64]bool, failure error) {
 	type outcome struct {
 		candidate
 		segment *bucket.Segment
@@ -293,7 +293,7 @@ func (j *job) snapshotFollows(c candidate) bool {
 	return time.Since(time.Unix(sums.modified.Sec, 0)).Abs() < archiveSnapshotTime
 }
 
-func (j *job) putSegment(ctx context.Context, plan *partdir.Plan, c candidate) (*bucket.Segment, error) {
+func (j *job) putSegment(ctx context.Context, plan *recovery.Plan, c candidate) (*bucket.Segment, error) {
 	l := &j.log
 	f, err := l.openFile(c.File)
 	if err != nil {
@@ -338,7 +338,7 @@ func (j *job) putSegment(ctx context.Context, plan *partdir.Plan, c candidate) (
 }
 
 // putActive uploads what the active segment has so far as one chunk.
-func (j *job) putActive(ctx context.Context, planned partdir.Segment) error {
+func (j *job) putActive(ctx context.Context, planned recovery.PlannedSegment) error {
 	l := j.log
 	l.journal, l.descriptors = nil, new(descriptors)
 	g := &openSegment{segment: segment{Base: planned.Base, End: planned.Base}, path: planned.File, next: nextOffset(planned)}

@@ -15,11 +15,11 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // partitionLog follows the log of one partition.
@@ -33,14 +33,14 @@ type partitionLog struct {
 
 	segments []*openSegment
 	files    []file
-	plan     *partdir.Plan // that segments were opened by; an archiver does not keep it
+	plan     *recovery.Plan // that segments were opened by; an archiver does not keep it
 	head     head
 	pinned   bool  // segments are the files that were at place.path at one moment
 	rewound  bool  // a file no longer has bytes that were read of it
 	failure  error // of the last read for this cut
 	halted   error // see guard
 
-	gaps   *partdir.Gaps      // nil until it is read
+	gaps   *recovery.Gaps     // nil until it is read
 	mirror *checkpoint.Mirror // what files has of kaas-mirror; nil: nothing
 }
 
@@ -64,7 +64,7 @@ type tail struct {
 // includeSplit begins the tail at the first stored segment that a takeover has split. A takeover
 // splits at the recovery point, which can lie several segments before the end. Eviction and the
 // upload of whole segments need the same boundaries in the bucket as on the volume.
-func (t *tail) includeSplit(plan *partdir.Plan) {
+func (t *tail) includeSplit(plan *recovery.Plan) {
 	for _, planned := range plan.Segments {
 		if !planned.Limited || planned.Base < t.floor || planned.Base >= t.from || t.stored == nil {
 			continue
@@ -123,12 +123,12 @@ func (l *partitionLog) rest(g *openSegment, needed bool) {
 }
 
 // inspect returns the log as a start would have it.
-func (l *partitionLog) inspect() (*partdir.Plan, []vfs.Entry, error) {
+func (l *partitionLog) inspect() (*recovery.Plan, []vfs.Entry, error) {
 	entries, err := l.volume.List(l.path)
 	if err != nil {
 		return nil, nil, whileReading(err)
 	}
-	plan, err := partdir.Inspect(l.fs(), l.path, entries, l.checkpoints)
+	plan, err := recovery.Inspect(l.fs(), l.path, entries, l.checkpoints)
 	if err == nil && l.local {
 		if err := remoteOf(plan).checkHeld(l.path, nil, 0); err != nil {
 			return nil, nil, err
@@ -194,7 +194,7 @@ func (l *partitionLog) pin(ctx context.Context) error {
 }
 
 // nextOffset returns the offset before which a segment ends.
-func nextOffset(planned partdir.Segment) int64 {
+func nextOffset(planned recovery.PlannedSegment) int64 {
 	next := int64(math.MaxInt64)
 	if planned.Limited {
 		next = planned.Length.EndOffset
@@ -207,11 +207,11 @@ func nextOffset(planned partdir.Segment) int64 {
 
 // sameSegments reports whether the last n segments of a plan are in a later one. A later roll does no
 // harm: the log is taken as it was before it.
-func sameSegments(before, after []partdir.Segment, n int) bool {
+func sameSegments(before, after []recovery.PlannedSegment, n int) bool {
 	before = before[len(before)-n:]
-	first := slices.IndexFunc(after, func(g partdir.Segment) bool { return g.Base == before[0].Base })
+	first := slices.IndexFunc(after, func(g recovery.PlannedSegment) bool { return g.Base == before[0].Base })
 	return first >= 0 && len(after)-first >= n &&
-		slices.EqualFunc(after[first:][:n], before, func(a, b partdir.Segment) bool { return a.File == b.File && a.Length == b.Length })
+		slices.EqualFunc(after[first:][:n], before, func(a, b recovery.PlannedSegment) bool { return a.File == b.File && a.Length == b.Length })
 }
 
 // open makes g.file usable. It fails if the path has come to name another file.
@@ -280,15 +280,15 @@ func (l *partitionLog) replaced(g *openSegment) bool {
 }
 
 // readSmallFiles reads what recovery cannot derive from the segments.
-func (l *partitionLog) readSmallFiles(plan *partdir.Plan, entries []vfs.Entry) error {
+func (l *partitionLog) readSmallFiles(plan *recovery.Plan, entries []vfs.Entry) error {
 	if id, err := checkpoint.ReadPartitionMetadata(l.fs(), l.path); err != nil {
 		return err
-	} else if partdir.Identify(id, l.topicID) != l.topicID {
+	} else if recovery.Identify(id, l.topicID) != l.topicID {
 		return transient{fmt.Errorf("%s has changed its topic id", l.path)}
 	}
 	l.files = nil
 	snapshot := layout.SegmentFile("", plan.Segments[0].Base, layout.SnapshotSuffix)
-	for _, name := range []string{snapshot, checkpoint.EpochsName, checkpoint.LostName, partdir.GapsName} {
+	for _, name := range []string{snapshot, checkpoint.EpochsName, checkpoint.LostName, recovery.GapsName} {
 		if slices.ContainsFunc(entries, func(e vfs.Entry) bool { return e.Name == name }) {
 			content, err := l.volume.ReadFile(filepath.Join(l.path, name), l.memory.fileBytes())
 			if err != nil {

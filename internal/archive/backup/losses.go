@@ -12,7 +12,6 @@ import (
 
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/absence"
-	"kaas/internal/base/partdir"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
@@ -195,7 +194,7 @@ func (d *scannedDir) checkJournalFiles(c *journal.Contents) error {
 
 // planWithPresentStart returns the plan by which to judge the offsets before the first segment.
 // A broker records the log start before it deletes, so the checkpoints are read again, once for each of states.
-func (l *partitionLog) planWithPresentStart(states map[string]volume.State) *partdir.Plan {
+func (l *partitionLog) planWithPresentStart(states map[string]volume.State) *recovery.Plan {
 	plan, first, dir := *l.plan, l.head.first, filepath.Dir(l.path)
 	if _, _, inPlace := layout.ParsePartitionDir(filepath.Base(l.path)); !inPlace || plan.LogStart >= first {
 		return &plan

@@ -8,8 +8,8 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/partdir"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/recovery"
 	"kaas/meta"
 )
 
@@ -18,7 +18,7 @@ type Reader struct{ from *stored }
 
 // Log is one partition of a backup.
 type Log struct {
-	Gaps partdir.Gaps
+	Gaps recovery.Gaps
 	// CleanedTo is the offset below which it was compacted, or -1.
 	CleanedTo int64
 	// Segments are read without the checksums of their extents, so the caller must check each batch.

@@ -15,12 +15,12 @@ import (
 	"kaas/internal/archive/bucket"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/lineage"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/restorenote"
 	"kaas/internal/base/sizetext"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // Verify reads the whole backup and checks its checksums. It names every damaged segment.
@@ -369,7 +369,7 @@ func (r *restorer) writeHandover(logDir string, p *bucket.Partition, point int64
 		return nil
 	}
 	dir := filepath.Join(logDir, p.Name)
-	h := partdir.Handover{Point: point, CleanedTo: p.CleanedTo}
+	h := recovery.Handover{Point: point, CleanedTo: p.CleanedTo}
 	return vfs.WriteFileAtomic(r.fs, filepath.Join(dir, layout.HandoverName), dir, h.Encode())
 }
 

@@ -11,11 +11,11 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/meta"
 )
 
@@ -36,10 +36,10 @@ func (p *restoredPartition) local() []*bucket.Segment {
 }
 
 // gapsOf returns a partition's kaas-gaps.
-func gapsOf(p *bucket.Partition) (gaps partdir.Gaps) {
+func gapsOf(p *bucket.Partition) (gaps recovery.Gaps) {
 	for _, f := range p.Files {
-		if f.Path == partdir.GapsName {
-			gaps, _ = partdir.DecodeGaps(f.Content) // a recovery reports what a damaged file had
+		if f.Path == recovery.GapsName {
+			gaps, _ = recovery.DecodeGaps(f.Content) // a recovery reports what a damaged file had
 		}
 	}
 	return gaps
@@ -122,7 +122,7 @@ func (w partitionWriter) finish(p *restoredPartition, damage map[*bucket.Segment
 		stem = p.Name
 	}
 	topic, _, _ := layout.ParsePartitionDir(stem)
-	if err := partdir.NoteGap(w.fs, p.dir, topic); err != nil {
+	if err := recovery.NoteGap(w.fs, p.dir, topic); err != nil {
 		return err
 	}
 	// Without a record, a start at the first segment would tell a standby of a loss.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
+	"kaas/logstore/recovery"
 )
 
 // nameEvicted gives the entries the objects that the partitions' kaas-remote files name. A salvaged cut lacks
@@ -37,7 +37,7 @@ func (t *term) nameEvictedOf(ctx context.Context, p *tracked) error {
 		e = *p.entry
 	}
 	remote, err := plan.ReadRemote()
-	if errors.Is(err, partdir.ErrRemoteLost) && e.Remote(plan.LocalStart()).Summary().EndOffset == plan.LocalStart() {
+	if errors.Is(err, recovery.ErrRemoteLost) && e.Remote(plan.LocalStart()).Summary().EndOffset == plan.LocalStart() {
 		return nil // the leader rebuilds the file from this entry
 	} else if err != nil || remote == nil || len(remote.Segments) == 0 {
 		return err

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -163,7 +162,7 @@ func (d *scannedDir) read(logger *slog.Logger, entries []vfs.Entry) error {
 func (p *place) readTopicID(listed [16]byte) {
 	p.volume.Revalidate(filepath.Join(p.path, checkpoint.MetadataName))
 	id, err := checkpoint.ReadPartitionMetadata(p.fs(), p.path)
-	if p.topicID = partdir.Identify(id, listed); err != nil {
+	if p.topicID = recovery.Identify(id, listed); err != nil {
 		p.err = fmt.Errorf("cannot read the topic id of %s: %w", p.path, whileReading(err))
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"kaas/internal/base/limits"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
@@ -19,6 +18,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/meta"
 )
 
@@ -54,7 +54,7 @@ type place struct {
 	name        string
 	index       int32
 	logDir      int
-	checkpoints partdir.Known
+	checkpoints recovery.Known
 	markers     []assignment.Marker
 	journal     *journal.Follower // nil on a local volume
 	unwritten   *localJournal     // nil on a network volume

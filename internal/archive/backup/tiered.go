@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/partdir"
 	"kaas/kube/filestore"
+	"kaas/logstore/recovery"
 	"kaas/meta"
 )
 
@@ -23,7 +23,7 @@ const remoteStorageKey = "remote.storage.enable"
 // remoteRange is the offsets of a log that are not on the volume. kaas-remote has those from listedFrom to listedTo.
 type remoteRange struct{ from, to, listedFrom, listedTo int64 }
 
-func remoteOf(plan *partdir.Plan) remoteRange {
+func remoteOf(plan *recovery.Plan) remoteRange {
 	if !plan.Tiered {
 		return remoteRange{}
 	}

@@ -1,5 +1,5 @@
 // Package offsetgap is what brokers and client commands share about the offsets that a partition
-// leaves unused after a loss. Package partdir places and stores them, and docs/dev/formats/gaps.md
+// leaves unused after a loss. Package recovery places and stores them, and docs/dev/formats/gaps.md
 // has the formats.
 package offsetgap
 

@@ -189,7 +189,7 @@ func IsLost(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged)
 }
 
-// Read reads the file of a partition's directory. Use partdir.Plan.ReadRemote to check it against the log, too.
+// Read reads the file of a partition's directory. Use recovery.Plan.ReadRemote to check it against the log, too.
 func Read(fsys vfs.FS, dir string) (*File, error) {
 	f, _, err := ReadAll(fsys, dir)
 	return f, err

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"kaas/internal/base/offsetgap"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/mirror/report"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/recovery"
 )
 
 func TestPlannedPromotionKeepsAGapThatTheSourceHasNotPassed(t *testing.T) {
@@ -77,7 +77,7 @@ func TestGapReachesTheEndOfAChain(t *testing.T) {
 	p.restoreSource()
 	p.resumeSource()
 	testutil.Await(t, "the gap at the second standby", func() bool {
-		gaps, err := partdir.ReadGaps(vfs.OS, filepath.Join(last.copy.dir, "t-0"))
+		gaps, err := recovery.ReadGaps(vfs.OS, filepath.Join(last.copy.dir, "t-0"))
 		must(t, err)
 		return gaps.ResumeAt() > 0
 	})

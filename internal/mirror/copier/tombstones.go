@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/partdir"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/recovery"
 )
 
 // The source keeps a tombstone or a marker for delete.retention.ms after it was written, which was
@@ -125,7 +125,7 @@ func (at *position) findCompaction() (c compaction) {
 		if err != nil { // the end, or something that AppendCopied reports
 			return c
 		}
-		if partdir.EndsGap(v.BaseOffset()) { // the source has given no record the offsets before it
+		if recovery.EndsGap(v.BaseOffset()) { // the source has given no record the offsets before it
 			next = v.BaseOffset()
 		}
 		if gap := v.BaseOffset() - next; gap > 0 || lacksRecords(v) {

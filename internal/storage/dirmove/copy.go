@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/locallog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
 
@@ -110,14 +110,14 @@ func (v *move) completeCopy(x locallog.Exclusive) error {
 		return err
 	}
 	names := []string{
-		layout.RemoteGuardName, layout.RemoteName, checkpoint.MirrorName, checkpoint.LostName, partdir.GapsName,
+		layout.RemoteGuardName, layout.RemoteName, checkpoint.MirrorName, checkpoint.LostName, recovery.GapsName,
 	}
 	for _, name := range names {
 		if err := v.copier.Whole(filepath.Join(l.Path(), name)); err != nil {
 			return err
 		}
 	}
-	if err := v.copier.Whole(filepath.Join(l.Path(), partdir.DamageName)); err != nil {
+	if err := v.copier.Whole(filepath.Join(l.Path(), recovery.DamageName)); err != nil {
 		return err
 	}
 	snapshot, epochs := x.Checkpoint.EncodeAll()

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"kaas/internal/base/pace"
-	"kaas/internal/base/partdir"
 	"kaas/internal/storage/remote"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
+	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
 
@@ -32,7 +32,7 @@ type State struct {
 	Seals    []Seal
 	Remote   *remote.List
 	Mirror   *checkpoint.Mirror
-	Gaps     partdir.Gaps
+	Gaps     recovery.Gaps
 
 	Producers *producer.States
 	Epochs    checkpoint.Epochs

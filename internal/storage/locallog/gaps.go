@@ -2,18 +2,17 @@ package locallog
 
 import (
 	"kaas/codec/batch"
-	"kaas/internal/base/partdir"
 	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 	"kaas/logstore/validate"
 )
 
-// Gaps is the content of kaas-gaps. Package partdir describes them.
-func (l *Log) Gaps() partdir.Gaps {
+// Gaps is the content of kaas-gaps. Package recovery describes them.
+func (l *Log) Gaps() recovery.Gaps {
 	if gaps := l.gaps.Load(); gaps != nil {
 		return *gaps
 	}
-	return partdir.Gaps{}
+	return recovery.Gaps{}
 }
 
 // InRange reports whether a consumer may have this position. One in a gap has read records that are
@@ -26,7 +25,7 @@ func (l *Log) InRange(offset int64) bool {
 }
 
 // +checklocks:l.mu
-func (l *Log) setGaps(gaps partdir.Gaps) {
+func (l *Log) setGaps(gaps recovery.Gaps) {
 	l.resumeAt = gaps.ResumeAt()
 	if gaps.Due || l.resumeAt > 0 {
 		l.gaps.Store(&gaps)
@@ -36,7 +35,7 @@ func (l *Log) setGaps(gaps partdir.Gaps) {
 }
 
 // StoreGaps durably replaces kaas-gaps, and puts it in force.
-func (e Edit) StoreGaps(gaps partdir.Gaps) error {
+func (e Edit) StoreGaps(gaps recovery.Gaps) error {
 	l := e.log
 	if err := gaps.Write(l.Env.FS, l.Path()); err != nil {
 		return l.Wrap(StorageError(err))

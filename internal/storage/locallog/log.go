@@ -6,13 +6,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/storage/commit"
 	"kaas/internal/storage/logend"
 	"kaas/internal/storage/remote"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/logconfig"
 	"kaas/logstore/producer"
+	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
 
@@ -82,7 +82,7 @@ type Log struct {
 	// These are read without a lock.
 	place      atomic.Pointer[place]             // written with editMu and mu held
 	remote     atomic.Pointer[remote.List]       // likewise
-	gaps       atomic.Pointer[partdir.Gaps]      // likewise; nil: there are none
+	gaps       atomic.Pointer[recovery.Gaps]     // likewise; nil: there are none
 	epochsCopy atomic.Pointer[checkpoint.Epochs] // for readers that cannot wait for mu
 
 	// volumeMu is locked before mu by callers that may wait for the volume; see lockNoWait.

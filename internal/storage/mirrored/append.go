@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/partdir"
 	"kaas/internal/storage/locallog"
 	"kaas/logstore/recovery"
 	"kaas/logstore/validate"
@@ -115,7 +114,7 @@ func (c rules) fill(from, to int64, epoch int32, timestampMs int64) error {
 	if from >= to {
 		return nil
 	}
-	if to-from > math.MaxInt32 || to-from > 1 && partdir.EndsGap(to) {
+	if to-from > math.MaxInt32 || to-from > 1 && recovery.EndsGap(to) {
 		return c.log.CopyGap(from, to, epoch, timestampMs)
 	}
 	filler := batch.View(recovery.EmptyBatch(from, to, epoch))

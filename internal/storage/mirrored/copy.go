@@ -3,7 +3,6 @@ package mirrored
 import (
 	"kaas/codec/batch"
 	"kaas/internal/base/contain"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/locallog"
@@ -11,6 +10,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"
+	"kaas/logstore/recovery"
 	"kaas/logstore/validate"
 )
 
@@ -61,7 +61,7 @@ func (c Copy) dropGaps() error {
 		return err
 	}
 	defer edit.End()
-	return edit.StoreGaps(partdir.Gaps{})
+	return edit.StoreGaps(recovery.Gaps{})
 }
 
 // RecordEpoch is the leader epoch that goes with the log end. In a copy that is the last copied

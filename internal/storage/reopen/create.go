@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/locallog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"
+	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 	"kaas/logstore/volume"
 )
@@ -99,7 +99,7 @@ func (o *Opener) openEmpty(l *locallog.Log, was volume.Listed) error {
 	if err := checkpoint.NoteLost(fsys, dir, 0, t.LogStart); err != nil {
 		return err
 	}
-	if err := partdir.NoteGap(fsys, dir, l.Topic); err != nil {
+	if err := recovery.NoteGap(fsys, dir, l.Topic); err != nil {
 		return err
 	}
 	first := layout.SegmentFile(dir, was.EndOffset, layout.LogSuffix)

@@ -7,9 +7,9 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
 
@@ -23,7 +23,7 @@ type damageFile struct {
 
 // readFile returns what the file in a partition's directory names.
 func readFile(fsys vfs.FS, dir string) (f damageFile, err error) {
-	content, err := vfs.ReadFile(fsys, filepath.Join(dir, partdir.DamageName), limits.StoreFileBytes)
+	content, err := vfs.ReadFile(fsys, filepath.Join(dir, recovery.DamageName), limits.StoreFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return f, nil
 	}
@@ -41,7 +41,7 @@ func writeFile(fsys vfs.FS, dir string, segments []*segment.Segment) error {
 			f.Segments[g.BaseOffset] = ranges
 		}
 	}
-	name := filepath.Join(dir, partdir.DamageName)
+	name := filepath.Join(dir, recovery.DamageName)
 	if len(f.Segments) > 0 {
 		return vfs.WriteFileAtomic(fsys, name, dir, checkpoint.Seal(fileVersion, f))
 	}

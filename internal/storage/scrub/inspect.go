@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/storage/locallog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
 
@@ -102,7 +102,7 @@ func report(env *locallog.Env, finding string, g *segment.Segment, attributes ..
 	if ranges == nil {
 		return
 	}
-	env.Logger.Error(finding+": "+partdir.RepairAdvice, append(attributes, "file", g.Path(layout.LogSuffix),
+	env.Logger.Error(finding+": "+recovery.RepairAdvice, append(attributes, "file", g.Path(layout.LogSuffix),
 		"position", ranges[0].Position, "offset", ranges[0].FromOffset, "reason", ranges[0].Reason,
 		"ranges", len(ranges))...)
 }

@@ -10,7 +10,6 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
@@ -29,7 +28,7 @@ func TestReleasesLeaveRemoteSegmentsAlone(t *testing.T) {
 			dir := unpack(t, commit, "stopped")
 			data := filepath.Join(dir, "data")
 			partition := filepath.Join(data, "orders-0")
-			plan := value(partdir.Read(vfs.OS, partition, partdir.Known{}))(t)
+			plan := value(recovery.ReadPlan(vfs.OS, partition, recovery.Known{}))(t)
 			id, first := value(checkpoint.ReadPartitionMetadata(vfs.OS, partition))(t), plan.Segments[0]
 			testutil.Must(t, remotelog.Write(vfs.OS, partition, &remotelog.File{TopicID: id, Segments: []remotelog.Segment{{BaseOffset: first.Base, EndOffset: first.Next}}}))
 			testutil.Must(t, recovery.RemoveSegment(vfs.OS, partition, first.Base, ""))

@@ -42,7 +42,7 @@ var (
 	module = trees("kaas")
 
 	// logReaders are in internal/base but know the log's file formats, so they count as storage.
-	logReaders = dirs("internal/base/absence", "internal/base/logscan", "internal/base/partdir",
+	logReaders = dirs("internal/base/absence", "internal/base/logscan",
 		"internal/base/remotelog")
 	base    = dirs("internal/base").without(logReaders)
 	bottom  = union(base, dirs("obs", "codec/batch"))

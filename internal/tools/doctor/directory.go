@@ -13,13 +13,13 @@ import (
 
 	"kaas/internal/base/crc32c"
 	"kaas/internal/base/limits"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/assignment"
 	"kaas/kube/filestore"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 	"kaas/meta"
 )
@@ -144,7 +144,7 @@ func topicOf(state *assignment.State, p *partition) *assignment.Topic {
 		return t
 	}
 	for _, t := range state.Topics {
-		if p.inPlace && t.Name == p.key.Topic && t.Phase == assignment.Active && partdir.Identify(p.topicID, t.ID) == t.ID {
+		if p.inPlace && t.Name == p.key.Topic && t.Phase == assignment.Active && recovery.Identify(p.topicID, t.ID) == t.ID {
 			return t
 		}
 	}
@@ -177,7 +177,7 @@ func (r *run) readLogDir(s *survey, d *logDir) []vfs.Entry {
 		p.key, p.inPlace = checkpoint.Key{Topic: topic, Partition: number}, !stray
 		p.topicID, _ = checkpoint.ReadPartitionMetadata(r.fs, p.path) // the partition's check reports the error
 		if p.inPlace {
-			p.topicID = partdir.Identify(p.topicID, d.state.Listed[p.key].TopicID)
+			p.topicID = recovery.Identify(p.topicID, d.state.Listed[p.key].TopicID)
 		}
 		d.partitions = append(d.partitions, p)
 	}

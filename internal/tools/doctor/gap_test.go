@@ -7,22 +7,22 @@ import (
 	"slices"
 	"testing"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 func TestRepairBesideAGap(t *testing.T) {
 	t.Parallel()
 	original := stoppedDir(t)
-	testutil.Must(t, partdir.NoteGap(vfs.OS, filepath.Join(original, "t-0"), "t"))
+	testutil.Must(t, recovery.NoteGap(vfs.OS, filepath.Join(original, "t-0"), "t"))
 	appendPlain(t, original, "a", "b", "c", "d", "e")
 	expectSound(t, check(t, original))
 	want, from := wholeLog(t, original), backupOf(t, original)
 	behind := slices.IndexFunc(files(t, original, "t-0/*.log"), func(name string) bool {
 		base, _, _ := layout.ParseSegmentFile(filepath.Base(name))
-		return partdir.EndsGap(base)
+		return recovery.EndsGap(base)
 	})
 	restores := func(what, dir string) {
 		t.Helper()

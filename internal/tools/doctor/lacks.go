@@ -12,7 +12,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/archive/backup"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/partdir"
+	"kaas/logstore/recovery"
 )
 
 // This file finds the ranges of offsets that a log lacks, and decides which batches of a backup belong there.
@@ -155,7 +155,7 @@ func (c *partitionCheck) offer(l *lack, v batch.View, p piece) error {
 		if own == nil || own.LastOffset() < v.BaseOffset() || own.BaseOffset() > v.LastOffset() {
 			continue
 		}
-		if !partdir.CompactedFrom(own, v) && !partdir.CompactedFrom(v, own) {
+		if !recovery.CompactedFrom(own, v) && !recovery.CompactedFrom(v, own) {
 			l.refusal = otherRecords
 		}
 		l.confirmed = l.confirmed || i == 1

@@ -9,7 +9,6 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
@@ -25,7 +24,7 @@ type partitionCheck struct {
 	findings
 	walker *logscan.Walker
 
-	plan      *partdir.Plan
+	plan      *recovery.Plan
 	stop      *recovery.StopMark // nil: the last stop was not clean
 	endFloor  int64
 	journaled []journal.Run
@@ -59,7 +58,7 @@ func (c *partitionCheck) file(base int64, suffix string) string {
 // task returns a recovery of the partition as a start would make it, without the journal.
 func (p *partition) task() recovery.Task {
 	t := recovery.Task{Dir: p.path, Durable: -1, CleanedTo: -1, UsedByKafka: p.dir.usedByKafka}
-	if p.inPlace && partdir.Describes(p.dir.state.Listed[p.key].TopicID, p.topicID) {
+	if p.inPlace && recovery.Describes(p.dir.state.Listed[p.key].TopicID, p.topicID) {
 		p.dir.state.Tell(p.key, &t)
 	}
 	t.Journal = nil
@@ -71,7 +70,7 @@ func (c *partitionCheck) check() (err error) {
 	if t.Acknowledged = max(t.Acknowledged, c.journaledEnd); c.inPlace {
 		t.Journal = c.dir.state.Journal
 	}
-	if c.plan, err = partdir.Read(c.fs, c.path, t.Known(c.key, c.topicID)); err != nil {
+	if c.plan, err = recovery.ReadPlan(c.fs, c.path, t.Known(c.key, c.topicID)); err != nil {
 		return err
 	}
 	c.stop, c.endFloor = t.Stop, c.plan.EndFloor()
@@ -87,7 +86,7 @@ func (c *partitionCheck) check() (err error) {
 	}
 	for _, g := range c.plan.Segments {
 		if !c.plan.Deleted(g.Next) {
-			c.segments = append(c.segments, &segmentCheck{Segment: g})
+			c.segments = append(c.segments, &segmentCheck{PlannedSegment: g})
 		}
 	}
 	c.checkStart()
@@ -141,7 +140,7 @@ func (c *partitionCheck) checkSmallFiles() {
 	removable(layout.LogStartName, c.plan.LogStartErr)
 	removable(layout.HandoverName, c.plan.HandoverErr)
 	if err := c.plan.GapsErr; err != nil {
-		c.failed(kindCheckpoint, filepath.Join(c.path, partdir.GapsName), remedyRebuild, err, func() error {
+		c.failed(kindCheckpoint, filepath.Join(c.path, recovery.GapsName), remedyRebuild, err, func() error {
 			return c.plan.Gaps.Write(c.keepers[c.dir.root], c.path)
 		})
 	}

@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 
 	"kaas/internal/archive/bucket"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // doctorFindingsPerFile bounds the report of a file that is damaged all over.
@@ -48,7 +48,7 @@ func (c *partitionCheck) checkRemote() error {
 		return err
 	}
 	f, err := c.plan.ReadRemote()
-	if errors.Is(err, partdir.ErrRemoteLost) {
+	if errors.Is(err, recovery.ErrRemoteLost) {
 		c.add(Fault, kindRemote, name, remedyRemote, "%v", err).Offset = c.plan.LogStart
 		c.relist = c.archived(c.partition) != nil
 		return nil

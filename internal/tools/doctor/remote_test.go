@@ -16,7 +16,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/archive/bucket"
 	"kaas/internal/archive/objstore"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
@@ -25,6 +24,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // tiered is a stopped directory whose first two segments are remote, and a bucket with all of its log.
@@ -56,7 +56,7 @@ func newTiered(t *testing.T) *tiered {
 	place := bucket.Place{Volume: uncached.At(vfs.OS, x.dir), Dir: filepath.Join(x.dir, layout.BucketName), ClusterID: m.ClusterID}
 	x.writer, err = bucket.Claim(t.Context(), x.store, place, bucket.Options{Window: time.Hour})
 	testutil.Must(t, err)
-	plan, err := partdir.Read(vfs.OS, x.path(""), partdir.Known{})
+	plan, err := recovery.ReadPlan(vfs.OS, x.path(""), recovery.Known{})
 	testutil.Must(t, err)
 	x.partition = &bucket.Partition{Name: "t-0", TopicID: topicID, CleanedTo: -1, Tiered: true}
 	for _, g := range plan.Segments {
@@ -77,7 +77,7 @@ func (x *tiered) segmentFile(i int, suffix string) string {
 }
 
 // upload stores the active segment as a chunk, and the others as segment objects.
-func (x *tiered) upload(g partdir.Segment) *bucket.Segment {
+func (x *tiered) upload(g recovery.PlannedSegment) *bucket.Segment {
 	log, err := os.ReadFile(g.File)
 	testutil.Must(x.t, err)
 	source := bucket.SegmentSource{TopicID: topicID, Base: g.Base, SizeBytes: int64(len(log)), Log: bytes.NewReader(log)}

@@ -17,7 +17,6 @@ import (
 	"kaas/internal/archive/objstore"
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
@@ -217,7 +216,7 @@ func (r *run) noteGaps(d *logDir) error {
 		if !p.inPlace {
 			continue
 		}
-		if err := partdir.NoteGap(r.keepers[d.root], p.path, p.key.Topic); err != nil {
+		if err := recovery.NoteGap(r.keepers[d.root], p.path, p.key.Topic); err != nil {
 			return err
 		}
 	}

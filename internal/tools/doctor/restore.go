@@ -13,7 +13,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -82,7 +81,7 @@ func (r *run) planRestore(s *survey, report *Report) error {
 				return err
 			}
 		}
-		if err := partdir.NoteGap(fsys, p.path, p.key.Topic); err != nil {
+		if err := recovery.NoteGap(fsys, p.path, p.key.Topic); err != nil {
 			return err
 		}
 		if err := checkpoint.WritePartitionMetadata(fsys, p.path, p.topicID); err != nil {

@@ -14,15 +14,15 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // segmentCheck is what the check has found in one segment.
 type segmentCheck struct {
-	partdir.Segment
+	recovery.PlannedSegment
 	// source is the .damaged file whose batches replace this placeholder, or "".
 	source    string
 	sizeBytes int64
@@ -262,7 +262,7 @@ func (c *partitionCheck) countRestorable(g *segmentCheck, name string) (intact i
 	if err != nil || !placeholder {
 		return 0, err
 	}
-	err = c.walk(&segmentCheck{Segment: g.Segment, source: name}, func(b logscan.Batch) {
+	err = c.walk(&segmentCheck{PlannedSegment: g.PlannedSegment, source: name}, func(b logscan.Batch) {
 		damagedFirst = damagedFirst || b.Position == 0 && b.Corrected != ""
 		if damagedFirst {
 			intact++

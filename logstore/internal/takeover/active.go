@@ -3,10 +3,10 @@ package takeover
 import (
 	"math"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 )
 
 // indexFiles are the contents of a segment's two indexes, or the reason why they cannot be used.
@@ -29,10 +29,10 @@ func (st *staging) readIndexes(dir string, base int64) *indexFiles {
 // to the linked log if the second listing still shows no sums, which a compaction writes first.
 func activeIndexes(entries []vfs.Entry) (active int64, names []string) {
 	for _, e := range entries {
-		switch kind, base, suffix := partdir.KindOf(e); {
-		case kind == partdir.SwapFile:
+		switch kind, base, suffix := recovery.KindOf(e); {
+		case kind == recovery.KindSwapFile:
 			return 0, nil // it is not yet known which segments there are
-		case kind == partdir.SegmentFile && suffix == layout.LogSuffix:
+		case kind == recovery.KindSegmentFile && suffix == layout.LogSuffix:
 			active = max(active, base)
 		}
 	}

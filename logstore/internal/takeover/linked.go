@@ -10,7 +10,6 @@ import (
 	"sort"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/partdir"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -22,7 +21,7 @@ import (
 const indexIntervalBytes = 4096
 
 // segment is one .log file of the original.
-type segment struct{ partdir.Segment }
+type segment struct{ recovery.PlannedSegment }
 
 func (g *segment) name(suffix string) string { return layout.SegmentFile("", g.Base, suffix) }
 
@@ -36,7 +35,7 @@ func (st *staging) withLog(g *segment, use func(sc *logfile.Scanner) error) erro
 		if err := st.closeLog(); err != nil {
 			return err
 		}
-		sc, err := partdir.OpenScanner(st.fs, g.File)
+		sc, err := recovery.OpenScanner(st.fs, g.File)
 		if err != nil {
 			return err
 		}
@@ -86,7 +85,7 @@ func (st *staging) split(synced int64) (linked []*segment, tail []piece, err err
 			tail = append(tail, piece{g, length.SizeBytes, length.EndOffset})
 		}
 		if final || length.SizeBytes > 0 {
-			linked = append(linked, &segment{partdir.Segment{File: g.File, Base: g.Base, Limited: length.SizeBytes > 0, Length: length}})
+			linked = append(linked, &segment{recovery.PlannedSegment{File: g.File, Base: g.Base, Limited: length.SizeBytes > 0, Length: length}})
 			if err := st.countLinked(g, length); err != nil {
 				return nil, nil, err
 			}
@@ -104,7 +103,7 @@ func (st *staging) split(synced int64) (linked []*segment, tail []piece, err err
 	return linked, tail, err
 }
 
-func (st *staging) countLinked(g *segment, length partdir.Length) error {
+func (st *staging) countLinked(g *segment, length recovery.Length) error {
 	if length.SizeBytes > 0 {
 		st.result.LinkedBytes += length.SizeBytes
 		return nil
@@ -116,7 +115,7 @@ func (st *staging) countLinked(g *segment, length partdir.Length) error {
 
 // seal finds where the batches below an offset end in a segment that its owner has not finished. It
 // records that length, and replaces the links to the indexes, which the owner writes in place.
-func (st *staging) seal(g *segment, limit int64) (length partdir.Length, err error) {
+func (st *staging) seal(g *segment, limit int64) (length recovery.Length, err error) {
 	var b index.Builder
 	length.EndOffset = g.Base
 	err = st.withLog(g, func(sc *logfile.Scanner) error {
@@ -133,7 +132,7 @@ func (st *staging) seal(g *segment, limit int64) (length partdir.Length, err err
 				return cmp.Or(err, st.ctx.Err())
 			}
 			b.Add(v, at)
-			length = partdir.Length{SizeBytes: sc.At, EndOffset: v.LastOffset() + 1}
+			length = recovery.Length{SizeBytes: sc.At, EndOffset: v.LastOffset() + 1}
 		}
 		return nil
 	})
@@ -183,7 +182,7 @@ func (st *staging) resumeIndex(g *segment, sc *logfile.Scanner, limit int64) ind
 
 // sealAborted writes the transaction index of the linked part. Recovery adds the entries behind the
 // newest snapshot, which the owner may not have synced.
-func (st *staging) sealAborted(g *segment, length partdir.Length) (err error) {
+func (st *staging) sealAborted(g *segment, length recovery.Length) (err error) {
 	name, copyName := g.name(layout.TxnIndexSuffix), g.name(layout.TxnCopySuffix)
 	if !st.names[name] && !st.names[copyName] {
 		return nil

@@ -10,12 +10,12 @@ import (
 	"sync"
 
 	"kaas/internal/base/budget"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
 
@@ -223,7 +223,7 @@ func (s *Source) find(state *volume.State, v *view, successor []vfs.Entry, r *Re
 	}
 	if name := layout.PartitionDir(r.Key.Topic, r.Key.Partition); has(v.logDir, name) {
 		o, id, err := s.identify(name)
-		if o.inPlace = true; err != nil || partdir.Identify(id, state.Listed[r.Key].TopicID) == r.TopicID {
+		if o.inPlace = true; err != nil || recovery.Identify(id, state.Listed[r.Key].TopicID) == r.TopicID {
 			if err == nil {
 				err = s.checkJournal()
 			}

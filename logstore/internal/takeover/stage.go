@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"kaas/internal/base/limits"
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
@@ -83,9 +82,9 @@ type staging struct {
 	state    *volume.State
 	path     string
 	names    map[string]bool // the files in path that are still links
-	plan     *partdir.Plan   // of the links
+	plan     *recovery.Plan  // of the links
 	segments []*segment
-	handover partdir.Handover
+	handover recovery.Handover
 	indexed  int64 // the index files have all entries below this offset
 	result   Result
 
@@ -135,15 +134,15 @@ const (
 )
 
 func kindOf(e vfs.Entry) int {
-	switch kind, _, suffix := partdir.KindOf(e); kind {
-	case partdir.SegmentFile, partdir.SwapFile:
+	switch kind, _, suffix := recovery.KindOf(e); kind {
+	case recovery.KindSegmentFile, recovery.KindSwapFile:
 		if suffix == layout.SumsSuffix {
 			return sumsFile
 		}
 		return segmentFile
-	case partdir.Snapshot, partdir.Damaged, partdir.StraySwap, partdir.Journal, partdir.Metadata:
+	case recovery.KindSnapshot, recovery.KindDamaged, recovery.KindStraySwap, recovery.KindJournal, recovery.KindMetadata:
 		return wholeLogFile
-	case partdir.Remote:
+	case recovery.KindRemote:
 		return remoteFile
 	}
 	return notLinked
@@ -219,7 +218,7 @@ func (st *staging) inspect(o original) (err error) {
 		t.Journal = st.state.Journal // its missing blocks matter also if it has no entry of this partition
 	}
 	entries := slices.DeleteFunc(slices.Clone(o.entries), func(e vfs.Entry) bool { return !st.names[e.Name] })
-	if slices.ContainsFunc(entries, func(e vfs.Entry) bool { kind, _, _ := partdir.KindOf(e); return kind == partdir.SwapFile }) {
+	if slices.ContainsFunc(entries, func(e vfs.Entry) bool { kind, _, _ := recovery.KindOf(e); return kind == recovery.KindSwapFile }) {
 		if err := recovery.FinishSwaps(st.fs, st.logger, st.path); err != nil {
 			return err
 		}
@@ -231,7 +230,7 @@ func (st *staging) inspect(o original) (err error) {
 			st.names[e.Name] = true
 		}
 	}
-	if st.plan, err = partdir.Inspect(st.fs, st.path, entries, t.Known(st.Key, st.TopicID)); err != nil {
+	if st.plan, err = recovery.Inspect(st.fs, st.path, entries, t.Known(st.Key, st.TopicID)); err != nil {
 		return err
 	}
 	for _, g := range st.plan.Segments {
@@ -267,7 +266,7 @@ func (st *staging) build(o original) error {
 		return err
 	}
 	if o.inPlace && st.journalIsDamaged() {
-		if err := partdir.NoteGap(st.fs, st.path, st.Key.Topic); err != nil {
+		if err := recovery.NoteGap(st.fs, st.path, st.Key.Topic); err != nil {
 			return err
 		}
 	}
@@ -300,7 +299,7 @@ func (st *staging) gatherEvidence() (synced int64, err error) {
 	for _, g := range st.segments {
 		synced = max(synced, g.Length.EndOffset)
 	}
-	st.handover = partdir.Handover{LogStart: p.LogStart, CleanedTo: p.CleanedTo, Acknowledged: max(p.Acknowledged, synced)}
+	st.handover = recovery.Handover{LogStart: p.LogStart, CleanedTo: p.CleanedTo, Acknowledged: max(p.Acknowledged, synced)}
 	// The copy's active segment may take the name of a missing last one, whose index then shows nothing to recovery.
 	if n := len(p.Segments); n > 0 && slices.ContainsFunc(p.Orphans, func(base int64) bool { return base > p.Segments[n-1].Base }) {
 		st.handover.Acknowledged = max(st.handover.Acknowledged, p.EndFloor())

@@ -1,8 +1,9 @@
-package partdir
+package recovery
 
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -83,6 +84,15 @@ func ReadLength(fsys vfs.FS, dir string, base, next int64) (Length, error) {
 			return Length{sc.At, next}, nil
 		}
 	}
+}
+
+// RemoveLength removes the length of a segment whose .log has lost its name. In the other order a crash
+// would add a deposed leader's bytes to the log.
+func RemoveLength(fsys vfs.FS, dir string, base int64) error {
+	if err := fsys.Remove(layout.SegmentFile(dir, base, layout.LengthSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // encodeNumbers makes one line: the version, the numbers, and the CRC-32C of what precedes it.

@@ -1,13 +1,13 @@
-package partdir_test
+package recovery_test
 
 import (
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"kaas/internal/base/partdir"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/recovery"
 )
 
 func TestInspectOnlyReads(t *testing.T) {
@@ -21,7 +21,7 @@ func TestInspectOnlyReads(t *testing.T) {
 			}
 			return nil
 		}}
-		plan, err := partdir.Read(fsys, b.path(""), partdir.Known{})
+		plan, err := recovery.ReadPlan(fsys, b.path(""), recovery.Known{})
 		testutil.Must(t, err)
 		var got, want string
 		for _, g := range plan.Segments {

@@ -1,4 +1,4 @@
-package partdir
+package recovery
 
 import (
 	"errors"
@@ -35,7 +35,7 @@ type Plan struct {
 	// Known includes what the partition's own files add.
 	Known
 	Dir       string
-	Segments  []Segment
+	Segments  []PlannedSegment
 	Swaps     []Swap
 	Snapshots []int64
 	SetAside  []Range // the .damaged files
@@ -78,8 +78,8 @@ type segmentFile struct {
 	suffix string
 }
 
-// Segment is one .log file, or the .log.swap that takes its place.
-type Segment struct {
+// PlannedSegment is one .log file, or the .log.swap that takes its place.
+type PlannedSegment struct {
 	File       string
 	Base, Next int64 // Next is the base offset of the next segment, or -1
 	Swapping   bool  // the files beside it may be those of the segment that it replaces
@@ -90,7 +90,7 @@ type Segment struct {
 }
 
 // Limit returns how many bytes of a file of this size belong to the log.
-func (g Segment) Limit(sizeBytes int64) int64 {
+func (g PlannedSegment) Limit(sizeBytes int64) int64 {
 	if g.Limited {
 		return min(sizeBytes, g.Length.SizeBytes)
 	}
@@ -103,8 +103,8 @@ type Range struct {
 	File     string
 }
 
-// Read lists a directory and inspects it.
-func Read(fsys vfs.FS, dir string, known Known) (*Plan, error) {
+// ReadPlan lists a directory and inspects it.
+func ReadPlan(fsys vfs.FS, dir string, known Known) (*Plan, error) {
 	entries, err := fsys.List(dir)
 	if err != nil {
 		return nil, err
@@ -122,34 +122,34 @@ func Inspect(fsys vfs.FS, dir string, entries []vfs.Entry, known Known) (*Plan, 
 	hasKept := false
 	for _, e := range entries {
 		switch kind, base, suffix := KindOf(e); kind {
-		case Foreign:
+		case KindForeign:
 			p.Foreign = append(p.Foreign, p.path(e.Name))
-		case Leftover:
+		case KindLeftover:
 			if p.Leftovers = append(p.Leftovers, p.path(e.Name)); strings.HasSuffix(suffix, layout.DeletedSuffix) {
 				deleted = append(deleted, base)
 			}
-		case SegmentFile:
+		case KindSegmentFile:
 			if p.files[segmentFile{base, suffix}], bases = true, append(bases, base); suffix == layout.LogSuffix {
 				logs = append(logs, base)
 			}
-		case SwapFile:
+		case KindSwapFile:
 			if suffix == layout.LogSuffix+layout.SwapSuffix {
 				swaps = append(swaps, base)
 			} else {
 				swapFiles = append(swapFiles, segmentFile{base, suffix})
 			}
-		case Snapshot:
+		case KindSnapshot:
 			p.Snapshots = append(p.Snapshots, base)
-		case Damaged:
+		case KindDamaged:
 			from, to, _ := layout.ParseDamagedFile(e.Name)
 			p.SetAside = append(p.SetAside, Range{from, to, p.path(e.Name)})
-		case StraySwap:
+		case KindStraySwap:
 			p.StraySwaps = append(p.StraySwaps, p.path(e.Name))
-		case Journal:
+		case KindJournal:
 			hasKept = true
-		case Metadata:
+		case KindMetadata:
 			p.readMetadata(e.Name)
-		case Remote:
+		case KindRemote:
 			p.Tiered = true
 		}
 	}
@@ -236,10 +236,10 @@ func (p *Plan) findSegments(logs []int64, swapFiles []segmentFile) {
 		}
 	}
 	slices.Sort(bases)
-	p.Segments = make([]Segment, len(bases))
+	p.Segments = make([]PlannedSegment, len(bases))
 	for i, base := range bases {
 		g := &p.Segments[i]
-		*g = Segment{File: layout.SegmentFile(p.Dir, base, layout.LogSuffix), Base: base, Next: -1, Swapping: swapping(base)}
+		*g = PlannedSegment{File: layout.SegmentFile(p.Dir, base, layout.LogSuffix), Base: base, Next: -1, Swapping: swapping(base)}
 		if i+1 < len(bases) {
 			g.Next = bases[i+1]
 		}

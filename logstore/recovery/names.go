@@ -1,4 +1,4 @@
-package partdir
+package recovery
 
 import (
 	"slices"
@@ -14,17 +14,17 @@ import (
 type Kind int
 
 const (
-	Foreign     Kind = iota // no part of the log, and left alone; so is <base>.<epoch>.log
-	Leftover                // *.deleted, *.cleaned and *.tmp
-	SegmentFile             // a log, or a file that describes it
-	SwapFile                // such a file of a compaction that has not finished
-	Snapshot
-	Damaged   // bytes that were taken out of the log
-	StraySwap // a swap file that was set aside
-	Journal   // what an earlier start has kept of the commit journal
-	Metadata  // a small file about the whole log
-	MovedMark
-	Remote // kaas-remote or its guard
+	KindForeign     Kind = iota // no part of the log, and left alone; so is <base>.<epoch>.log
+	KindLeftover                // *.deleted, *.cleaned and *.tmp
+	KindSegmentFile             // a log, or a file that describes it
+	KindSwapFile                // such a file of a compaction that has not finished
+	KindSnapshot
+	KindDamaged   // bytes that were taken out of the log
+	KindStraySwap // a swap file that was set aside
+	KindJournal   // what an earlier start has kept of the commit journal
+	KindMetadata  // a small file about the whole log
+	KindMovedMark
+	KindRemote // kaas-remote or its guard
 )
 
 // KindOf classifies an entry. base and suffix are those of layout.ParseSegmentFile.
@@ -33,29 +33,32 @@ func KindOf(e vfs.Entry) (kind Kind, base int64, suffix string) {
 	switch {
 	case e.Dir:
 	case e.Name == layout.RemoteName, e.Name == layout.RemoteGuardName:
-		kind = Remote
+		kind = KindRemote
 	case strings.HasSuffix(suffix, layout.DeletedSuffix), strings.HasSuffix(suffix, layout.CleanedSuffix), strings.HasSuffix(e.Name, layout.TemporarySuffix):
-		kind = Leftover
+		kind = KindLeftover
 	case slices.Contains(layout.SegmentSuffixes, suffix), suffix == layout.LengthSuffix:
-		kind = SegmentFile
+		kind = KindSegmentFile
 	case slices.Contains(layout.SegmentSuffixes, strings.TrimSuffix(suffix, layout.SwapSuffix)):
-		kind = SwapFile
+		kind = KindSwapFile
 	case suffix == layout.SnapshotSuffix:
-		kind = Snapshot
+		kind = KindSnapshot
 	case ofSegment && layout.IsSetAside(e.Name):
-		if kind = Damaged; strings.HasPrefix(suffix, layout.SwapSuffix) {
-			kind = StraySwap
+		if kind = KindDamaged; strings.HasPrefix(suffix, layout.SwapSuffix) {
+			kind = KindStraySwap
 		}
 	case slices.Contains(journal.Names[:], e.Name):
-		kind = Journal
+		kind = KindJournal
 	case e.Name == checkpoint.MetadataName, e.Name == checkpoint.EpochsName, e.Name == layout.LogStartName, e.Name == layout.HandoverName:
-		kind = Metadata
+		kind = KindMetadata
 	case e.Name == checkpoint.MirrorName, e.Name == checkpoint.LostName, e.Name == GapsName:
-		kind = Metadata
+		kind = KindMetadata
 	case e.Name == layout.MovedName:
-		kind = MovedMark
+		kind = KindMovedMark
 	case e.Name == DamageName:
-		kind = Metadata
+		kind = KindMetadata
 	}
 	return kind, base, suffix
 }
+
+// DamageName is the file that lists a partition's damaged batches. The scrub owns it.
+const DamageName = "kaas-damage"

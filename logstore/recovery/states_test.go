@@ -1,4 +1,4 @@
-package partdir_test
+package recovery_test
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package partdir
+package recovery
 
 import (
 	"errors"
@@ -62,7 +62,7 @@ func (p *Plan) readRemote() {
 }
 
 // endsBy returns an error if a local segment has records at or after the end of the remote ones.
-func (p *Plan) endsBy(g Segment, end int64) error {
+func (p *Plan) endsBy(g PlannedSegment, end int64) error {
 	if g.Next >= 0 && g.Next <= end {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package partdir
+package recovery
 
 import (
 	"os"
