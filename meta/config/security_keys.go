@@ -18,7 +18,7 @@ const (
 
 	securityPackage = "org.apache.kafka.common.security."
 	whyGoTLS        = "TLS is implemented by Go's crypto/tls, which has no such setting"
-	whyNoPeers      = "it is about connections between brokers, which kaas does not make"
+	whyNoPeers      = "brokers connect to each other only at peer.address, with a key from the shared volume"
 )
 
 var storeTypeCheck = oneOfFold("JKS", "PKCS12", "PEM", "JCEKS")
