@@ -63,20 +63,22 @@ func (g *mirrorGuide) next(t *testing.T, prefix string) []string {
 	return words
 }
 
-// runAtSource runs the guide's next command, which is one of Kafka's tools.
-func (g *mirrorGuide) runAtSource(t *testing.T, source *secureSource, tool string) {
+// runAtSource runs the guide's next command, which must begin with prefix, against the source.
+func (g *mirrorGuide) runAtSource(t *testing.T, source *secureSource, prefix string) {
 	t.Helper()
-	arguments := g.next(t, tool+".sh")[1:]
-	for i, argument := range arguments {
-		switch argument {
+	words := g.next(t, prefix)
+	for i, word := range words {
+		switch word {
 		case "kafka:9093":
-			arguments[i] = source.Address
+			words[i] = source.Address
 		case "admin.properties":
-			arguments[i] = secretFile(t, nil)
+			words[i] = secretFile(t, nil)
+		case "mirror.txt":
+			words[i] = secretFile(t, []byte("mirror-secret\n"))
 		}
 	}
-	mustNameOnly(t, source.Address, strings.Join(arguments, " "))
-	kafkaTool(t, nil, tool, arguments...)
+	mustNameOnly(t, source.Address, strings.Join(words, " "))
+	runKaas(t, source.Broker, words...)
 }
 
 // mustNameOnly keeps an edit of the guide from sending the test to another host.
@@ -172,7 +174,7 @@ func TestMoveInGuide(t *testing.T) {
 	writeLines(t, source.Client(t), random, 200, written)
 
 	// Step 1, with the mistakes that can be made there and in the client file.
-	guide.runAtSource(t, source, "kafka-configs")
+	guide.runAtSource(t, source, "kaas users set")
 	t.Run("wrong address", func(t *testing.T) {
 		nobody := freeAddress(t)
 		awaitOneProblem(t, guide.startMirror(t, source, nobody, "mirror-secret"), nobody, "connection refused", "bootstrap.servers")
@@ -188,8 +190,8 @@ func TestMoveInGuide(t *testing.T) {
 	denied, err := source.Admin(t).CreateACLs(ctx, noRead)
 	must(t, err)
 	must(t, denied[0].Err)
-	guide.runAtSource(t, source, "kafka-acls")
-	guide.runAtSource(t, source, "kafka-acls")
+	guide.runAtSource(t, source, "kaas acls create")
+	guide.runAtSource(t, source, "kaas acls create")
 
 	// Steps 2 and 3. The topic without Read holds up no other, and follows once it may.
 	mirror := guide.startMirror(t, source, source.secure, "mirror-secret")

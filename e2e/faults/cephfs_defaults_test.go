@@ -73,7 +73,7 @@ func (l *load) handOverFrom(b *brokerService) {
 	results, err := kadm.NewClient(l.admin).AlterPartitionAssignments(l.ctx, moves)
 	l.must(errors.Join(err, results.Error()))
 	l.awaitActivities("the new leaders take writes", activities)
-	// Until this line, the partitions still depend on the node, as docs/brokers.md says.
+	// Until this line, the partitions still depend on the node, as docs/reference/failures.md says.
 	const recalled = `recalled moved partitions from their previous nodes","left":0,`
 	moved := l.now()
 	l.await("the recall has ended", func() error {

@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values. values.schema.json refuses unknown ones.
+# docs/kubernetes.md and docs/reference/chart.md explain these values. values.schema.json refuses unknown ones.
 
 # For `condition: kaas.enabled` in a parent chart. It has no default, which would override the parent's tags.
 # enabled: true
