@@ -220,14 +220,14 @@ kaas-bench: FORCE
 bench bench-compare bench-table bench-docs bench-check bench-baseline profile compat e2e: kaas-bench
 
 # The headline table: kaas beside Apache Kafka (Java and Maven, else without it), both with their defaults. It takes
-# about 15 minutes, alone. ROWS=produce-4,tail measures only these scenarios, and ROWS=all about 30 minutes of others;
+# about 15 minutes, alone. ROWS=produce-4,tail measures only these scenarios, and ROWS=all about 10 minutes of others;
 # ./kaas bench --list names them. Ctrl-C keeps the finished rows. A run in pieces is one table with make bench-table.
 # Only the pgo scenario needs kaas-without-profile. ROWS holds regular expressions, so kaas bench resolves it.
-# The targets of own-steady, own-takeover and cloud-recovery are set against one release.
+# The targets of own-takeover and cloud-recovery are set against one release.
 ## Performance: the headline table, beside Apache Kafka; ROWS= selects scenarios
 bench: build
 	@if ./kaas bench --list --rows '$(or $(ROWS),headline)' $(BENCHFLAGS) 2>/dev/null | grep -q '^pgo '; then $(MAKE) --no-print-directory bin/kaas-without-profile; fi
-	@if ./kaas bench --list --rows '$(or $(ROWS),headline)' $(BENCHFLAGS) 2>/dev/null | grep -qE '^(own-steady|own-takeover|cloud-recovery) '; then $(MAKE) --no-print-directory bench-base BASE='$(or $(BASE),e7d57c8c)'; fi
+	@if ./kaas bench --list --rows '$(or $(ROWS),headline)' $(BENCHFLAGS) 2>/dev/null | grep -qE '^(own-takeover|cloud-recovery) '; then $(MAKE) --no-print-directory bench-base BASE='$(or $(BASE),e7d57c8c)'; fi
 	./kaas bench --rows '$(ROWS)' $(BENCHFLAGS)
 
 bin/kaas-without-profile: FORCE

@@ -66,23 +66,6 @@ func TestRawLoop(t *testing.T) {
 	}
 }
 
-// The driver checks every offset and acknowledgement of the bare crypto/tls loop.
-func TestRawTLSLoop(t *testing.T) {
-	t.Parallel()
-	keys, err := newKeyStore(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := startRawTLS(options{DataParent: t.TempDir(), keyStore: keys}, rig.CostOfAByte(1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	moved, err := s.driver.Run(8 << 20)
-	if err := errors.Join(err, s.driver.TLS.Handshakes(2, 2), s.close()); err != nil || moved.Bytes < 8<<20 || moved.Fetches == 0 {
-		t.Errorf("moved %+v: %v\n%s", moved, err, s.Output)
-	}
-}
-
 func TestRow(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -91,7 +74,7 @@ func TestRow(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Figures = judged([]figure{
-		newFigure("bytes, 64 KB", "kaas", allocationsPerRequest, "objects/request", "", []float64{3, 1, 2, 10}),
+		newFigure("busiest, 100 B", "kaas", goals.LargestShare, "%", "", []float64{30, 10, 20, 100}),
 		failure("broken", errors.New("the disk is gone\nand more")),
 	})
 	for range 2 {
@@ -111,7 +94,7 @@ func TestRow(t *testing.T) {
 		header
 		figure
 	}
-	if err := json.Unmarshal([]byte(lines[2]), &back); err != nil || back.Median != 2.5 || back.High != 10 || back.Verdict != goals.Missed || back.Target != "≤ 0.1" || back.Commit == "" || back.Host.Cores < 1 {
+	if err := json.Unmarshal([]byte(lines[2]), &back); err != nil || back.Median != 25 || back.High != 100 || back.Verdict != goals.Missed || back.Target != "≤ 6" || back.Commit == "" || back.Host.Cores < 1 {
 		t.Errorf("%v in %s", err, lines[2])
 	}
 	if table := tableOf(r.Figures); !strings.Contains(table, "missed") || !strings.Contains(table, "FAILED: the disk is gone\n") {
@@ -193,7 +176,7 @@ func TestInterruptedScenario(t *testing.T) {
 	}
 }
 
-// TestScenarioPlan: --rows all takes about 30 minutes.
+// TestScenarioPlan: --rows all takes about 10 minutes.
 func TestScenarioPlan(t *testing.T) {
 	t.Parallel()
 	total := 0
@@ -203,7 +186,7 @@ func TestScenarioPlan(t *testing.T) {
 			t.Errorf("%s: %d s, at most %v", s.name, s.seconds, s.most(2))
 		}
 	}
-	if total > 32*60 {
+	if total > 12*60 {
 		t.Errorf("all scenarios take %d s", total)
 	}
 	parts := compareOptions{options: options{Rounds: 2}, Rate: 1000}.parts([2]*contender{}, io.Discard)
@@ -214,14 +197,6 @@ func TestScenarioPlan(t *testing.T) {
 	}
 	if whole := toGo(parts); whole > 25*time.Minute {
 		t.Errorf("a comparison takes %v", whole)
-	}
-	var names []string
-	for _, s := range knownScenarios() {
-		names = append(names, s.name, s.name+", 64 KB")
-	}
-	names = append(append(names, compareRows()...), "1000 records/s of 1 KB at intended times, acks=1")
-	if unknown := goals.Unknown(names); len(unknown) > 0 {
-		t.Errorf("these targets name no scenario and no row of a comparison: %q", unknown)
 	}
 }
 
@@ -243,7 +218,7 @@ func TestPartsOfAComparison(t *testing.T) {
 		if c.address, err = rig.FreeAddress(); err != nil {
 			t.Fatal(err)
 		}
-		c.command = []string{self, "bench", "echo-loop", c.address}
+		c.command = []string{self, "bench", "raw-loop", c.address, t.TempDir(), "1", rawSendfile}
 		if err := c.start(); err != nil {
 			t.Fatal(err)
 		}
@@ -290,11 +265,11 @@ func TestPartsOfAComparison(t *testing.T) {
 
 func TestSelected(t *testing.T) {
 	t.Parallel()
-	if chosen, err := selected("tail, com.*"); err != nil || len(chosen) != 2 || chosen[0].name != "tail" || chosen[1].name != "commits" {
+	if chosen, err := selected("tail, grow.*"); err != nil || len(chosen) != 2 || chosen[0].name != "tail" || chosen[1].name != "growth" {
 		t.Errorf("%v %v", chosen, err)
 	}
 	for _, rows := range []string{"none", "tail,none", "all none"} {
-		if _, err := selected(rows); err == nil || !strings.Contains(err.Error(), "--rows none: ") || !strings.Contains(err.Error(), "bytes drain") {
+		if _, err := selected(rows); err == nil || !strings.Contains(err.Error(), "--rows none: ") || !strings.Contains(err.Error(), "backlog-holes tail") {
 			t.Errorf("%s: %v", rows, err)
 		}
 	}
@@ -311,15 +286,6 @@ func TestTurns(t *testing.T) {
 	var order []int
 	if err := turns(2, 2, func(i int) error { order = append(order, i); return nil }); err != nil || !slices.Equal(order, []int{0, 1, 1, 0, 0, 1, 1, 0}) {
 		t.Errorf("%v %v", order, err)
-	}
-}
-
-func TestParseBenchmarks(t *testing.T) {
-	t.Parallel()
-	text := "goos: linux\nBenchmarkAuthorize/deny-2   \t  100\t  52.5 ns/op\t 0 B/op\t 0 allocs/op\nBenchmarkAuthorize/deny-2   \t  100\t  53.5 ns/op\t 0 B/op\t 0 allocs/op\nPASS\n"
-	f := parseBenchmarks("micro", "auth", text)
-	if len(f) != 2 || f[0].Name != "Authorize/deny" || f[0].Median != 53 || f[1].Unit != "allocs/op" || !slices.Equal(f[1].Values, []float64{0, 0}) {
-		t.Errorf("%+v", f)
 	}
 }
 

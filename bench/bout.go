@@ -27,7 +27,7 @@ func enter(c contest, topic string, side *contender) error {
 		side.driver.TLS = side.tls
 	}
 	if c.storm {
-		side.storm = stormOf(side.address, topic, rig.ProduceAnswer(topic))
+		side.storm = stormOf(side.address, topic)
 	}
 	if !side.refused && !c.defaults {
 		err := side.driver.CreateTopic([][2]string{{"flush.messages", flush}})

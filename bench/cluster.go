@@ -25,12 +25,7 @@ type brokerSet struct {
 }
 
 // withBrokers runs use with a new cluster.
-func withBrokers(o options, k *controlPlane, use func(*brokerSet) error) error {
-	return withBrokerCount(o, k, clusterSize, use)
-}
-
-// withBrokerCount runs use with count new brokers. If k is nil they are standalone, each with its own directory.
-func withBrokerCount(o options, k *controlPlane, count int, use func(*brokerSet) error) (err error) {
+func withBrokers(o options, k *controlPlane, use func(*brokerSet) error) (err error) {
 	s := &brokerSet{}
 	parent := o.DataParent
 	if o.network != nil {
@@ -40,24 +35,20 @@ func withBrokerCount(o options, k *controlPlane, count int, use func(*brokerSet)
 		return err
 	}
 	defer func() { err = s.close(err) }()
-	if k != nil {
-		if s.namespace, err = k.Namespace(k.ctx); err != nil {
-			return err
-		}
-		if s.operator, err = k.startOperator(o, s.namespace); err != nil {
-			return err
-		}
-		o.brokerFlags = []string{"--kubeconfig", k.Kubeconfig, "--namespace", s.namespace}
+	if s.namespace, err = k.Namespace(k.ctx); err != nil {
+		return err
 	}
-	for node := range count {
-		id, dir := node, s.volume
-		if k == nil {
-			id, dir = 0, filepath.Join(dir, fmt.Sprint(node))
-		} else if o.network != nil {
+	if s.operator, err = k.startOperator(o, s.namespace); err != nil {
+		return err
+	}
+	o.brokerFlags = []string{"--kubeconfig", k.Kubeconfig, "--namespace", s.namespace}
+	for node := range clusterSize {
+		dir := s.volume
+		if o.network != nil {
 			dir = filepath.Join(o.network.mounts[node], filepath.Base(dir))
 		}
 		// The first broker gets the internal topics. Small ones are spread before anything is measured.
-		broker, err := startBroker(o, idleLoad, fmt.Sprint("node.id=", id), "log.dirs="+dir,
+		broker, err := startBroker(o, idleLoad, fmt.Sprint("node.id=", node), "log.dirs="+dir,
 			"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3")
 		if err != nil {
 			return err
@@ -98,14 +89,7 @@ func (s *brokerSet) close(failure error) error {
 
 // createOn creates a topic whose partitions are all on one node.
 func (s *brokerSet) createOn(node int, topic string, partitions int) error {
-	if s.operator == nil {
-		router, err := rig.NewRouter(s.addresses()[node : node+1])
-		if err != nil {
-			return err
-		}
-		return errors.Join(router.CreateTopic(topic, partitions), router.Close())
-	}
-	if err := s.CreateTopic(topic, partitions); err != nil || len(s.brokers) == 1 {
+	if err := s.CreateTopic(topic, partitions); err != nil {
 		return err
 	}
 	return s.Reassign(topic, partitions, int32(node))

@@ -32,7 +32,6 @@ type options struct {
 	Meter          *meter
 	Rounds         int            // each is one A B B A
 	Starts         int            // measured starts
-	warmUpBytes    int64          // go through a side before it is measured; 0: warmUpBytes
 	memory         *rig.Memory    // of the runs; nil where time is not measured
 	Prefix         []string       // before the broker's command line: valgrind and its options
 	keyStore       *keyStore      // if set, brokers also serve TLS and loads use it
@@ -43,7 +42,7 @@ type options struct {
 	host           string         // of the brokers' listeners; empty: a loopback address
 	CPUProfiles    string         // the directory for profiles of the share scenarios; empty: none are taken
 	pprofAddress   string         // of kaas, for CPUProfiles
-	Topics         int            // in kubernetes-operator; the other Kubernetes scenarios use a part of them
+	Topics         int            // in kubernetes-operator; kubernetes-apply uses a part of them
 	Headline       headlineOptions
 	headline       *headline // started before the first scenario that needs it
 	Volume         volumeOptions
@@ -72,12 +71,12 @@ with their default settings, so kaas syncs before it acknowledges and Kafka does
 Kafka needs Java and Maven; without them, its rows are marked as not measured.
 
 Each load alternates between the brokers and a floor: a loop that appends and calls
-fdatasync, a raw loop (socket read, CRC32C, append, and the cheaper of sendfile and
-mmap+write) or an echo server. Each result row has its commit, host and spread.
+fdatasync, or a raw loop (socket read, CRC32C, append, and the cheaper of sendfile and
+mmap+write). Each result row has its commit, host and spread.
 A failed scenario is reported as a row, and makes the exit code 1.
 
 Run it on an otherwise idle machine. --rows all runs the scenarios against this
-machine's limits, in about 30 minutes. You can run scenarios in parts and combine the
+machine's limits, in about 10 minutes. You can run scenarios in parts and combine the
 results with bench table. Ctrl-C keeps the rows of the finished scenarios.
 
 The three-brokers, cluster-* and kubernetes-* scenarios need KUBERNETES_BIN, a directory
@@ -151,7 +150,7 @@ func Command() *cobra.Command {
 	flags.IntVar(&o.Starts, "starts", 15, "number of broker starts to measure")
 	flags.IntVar(&o.Topics, "kubernetes-topics", 10_000, "topics in kubernetes-operator and cluster-topics; kubernetes-apply uses a tenth of them, and cluster-failover a fifth as partitions of each broker")
 	o.Volume.addFlags(command)
-	command.AddCommand(generator.Command(), syncLoopCommand(), benchcmd.Frames(), rawCommand(), rawTLSCommand(), echoCommand(), pollsCommand(), compareCommand(self), goals.Command(), profileCommand(self), checkCommand(self), baselineCommand(self))
+	command.AddCommand(generator.Command(), syncLoopCommand(), benchcmd.Frames(), rawCommand(), compareCommand(self), goals.Command(), profileCommand(self), checkCommand(self), baselineCommand(self))
 	return command
 }
 
@@ -230,32 +229,6 @@ const (
 	rawSync     = "sync"
 )
 
-// echoCommand is the bare echo's own process.
-func echoCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:    "echo-loop ADDRESS",
-		Hidden: true,
-		Args:   cobra.ExactArgs(1),
-		RunE:   func(_ *cobra.Command, arguments []string) error { return rig.RunEcho(arguments[0]) },
-	}
-}
-
-// pollsCommand is the process of the raw loop that idle consumers wait at.
-func pollsCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:    "polls-loop ADDRESS WAIT",
-		Hidden: true,
-		Args:   cobra.ExactArgs(2),
-		RunE: func(_ *cobra.Command, arguments []string) error {
-			wait, err := time.ParseDuration(arguments[1])
-			if err != nil {
-				return err
-			}
-			return rig.RunPolls(arguments[0], wait)
-		},
-	}
-}
-
 // rawCommand is the raw loop's own process.
 func rawCommand() *cobra.Command {
 	return &cobra.Command{
@@ -273,22 +246,6 @@ func rawCommand() *cobra.Command {
 			default:
 				return fmt.Errorf("%q is not a mode of the raw loop", how)
 			}
-		},
-	}
-}
-
-// rawTLSCommand is the process of the bare crypto/tls loop.
-func rawTLSCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:    "raw-tls-loop ADDRESS DIRECTORY PARTITIONS KEYSTORE",
-		Hidden: true,
-		Args:   cobra.ExactArgs(4),
-		RunE: func(_ *cobra.Command, arguments []string) error {
-			partitions, err := strconv.Atoi(arguments[2])
-			if err != nil {
-				return err
-			}
-			return rig.RunRawTLS(arguments[0], arguments[1], partitions, arguments[3])
 		},
 	}
 }

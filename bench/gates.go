@@ -235,27 +235,22 @@ func timeGate(o guardOptions) (_ []guardRow, err error) {
 	kaas := side{name: "kaas", start: startKaas(neverFlush), acks: 1}
 	raw := side{name: "raw-mmap", start: startRaw(rawMapped), acks: 1}
 	o.Bytes = 200_000_000
-	var ratios []float64
-	for range o.Rounds {
-		for _, order := range [][2]side{{kaas, raw}, {raw, kaas}} {
-			var pair [2]sample
-			for i, sd := range order {
-				var err error
-				if pair[i], err = measure(o.options, sd, rig.CostOfAByte(sd.acks)); err != nil {
-					return nil, err
-				}
-			}
-			if order[0].name == raw.name {
-				pair[0], pair[1] = pair[1], pair[0]
-			}
-			ratios = append(ratios, cpuPerGB(pair[0])/cpuPerGB(pair[1]))
-		}
+	sides := []side{kaas, raw}
+	var costs [2][]float64
+	err = turns(o.Rounds, len(sides), func(i int) error {
+		cost, err := cpuPerGB(o.options, sides[i])
+		costs[i] = append(costs[i], cost)
+		return naming(sides[i].name, err)
+	})
+	if err != nil {
+		return nil, err
 	}
+	pairs := ratios(costs[0], costs[1])
 	const confidence = 0.95
-	low, high := bootstrap(ratios, confidence)
-	middle := median(ratios)
+	low, high := bootstrap(pairs, confidence)
+	middle := median(pairs)
 	return []guardRow{{Row: "CPU of a byte, ratio to the raw loop", Unit: "1", Value: low, Relative: 0.15, Typical: middle,
-		Note: fmt.Sprintf("median %.3f, %.0f %% of bootstrapped medians of %d pairs lie in %.3f to %.3f; the low end is compared", middle, 100*confidence, len(ratios), low, high)}}, nil
+		Note: fmt.Sprintf("median %.3f, %.0f %% of bootstrapped medians of %d pairs lie in %.3f to %.3f; the low end is compared", middle, 100*confidence, len(pairs), low, high)}}, nil
 }
 
 // bootstrap returns the interval that holds the given share of the medians of
@@ -274,4 +269,29 @@ func bootstrap(values []float64, share float64) (low, high float64) {
 	slices.Sort(medians)
 	tail := (1 - share) / 2
 	return medians[int(tail*resamples)], medians[int((1-tail)*resamples)-1]
+}
+
+// warmUpBytes go through a side before it is measured, to fill its pools, create its segments and
+// open the TCP windows.
+const warmUpBytes = 64_000_000
+
+// cpuPerGB measures one run of a side, in a new process with an empty directory.
+func cpuPerGB(o options, sd side) (seconds float64, err error) {
+	if err := o.memory.Warm(o.Bytes + warmUpBytes + 256<<20); err != nil {
+		return 0, err
+	}
+	s, err := sd.start(o, rig.CostOfAByte(sd.acks))
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, s.close()) }()
+	if _, err := s.driver.Run(warmUpBytes); err != nil {
+		return 0, s.explain(err)
+	}
+	var moved rig.Outcome
+	seconds, err = cpuOf(s, func() (err error) {
+		moved, err = s.driver.Run(o.Bytes)
+		return err
+	})
+	return seconds / (float64(moved.Bytes) / 1e9), err
 }

@@ -99,3 +99,5 @@ func plain(figures []figure) (all []goals.Figure) {
 
 func tableOf(figures []figure) string  { return goals.TableOf(plain(figures)) }
 func verdicts(figures []figure) string { return goals.Verdicts(plain(figures)) }
+
+const mib = 1 << 20

@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -17,8 +15,6 @@ const (
 	clusterScenario  = "cluster"
 	movesScenario    = "cluster-moves"
 	failoverScenario = "cluster-failover"
-	cpuScenario      = "cluster-cpu"
-	roundsScenario   = "cluster-rounds"
 )
 
 // clusterScenarios measure three brokers on one directory. The name clusterScenario selects them all.
@@ -26,8 +22,6 @@ func clusterScenarios() []scenario {
 	return []scenario{
 		{movesScenario, "three brokers on one directory: the pause of a planned move, and what it copies", 40, 0, onKubernetes(plannedMoves)},
 		{failoverScenario, "three brokers on one directory: SIGKILL of one that leads 2,000 partitions", 100, 0, onKubernetes(failovers)},
-		{cpuScenario, "three brokers on one directory: CPU of durable produce, against standalone", 80, 0, onKubernetes(clusterCPU)},
-		{roundsScenario, "three brokers on one directory: calls per commit round", 20, 0, onKubernetes(commitRoundCalls)},
 		{idleClusterScenario, "three brokers on one directory: CPU without clients", 35, 0, onKubernetes(idleCluster)},
 		{topicsScenario, "three brokers on one directory: 10,000 topics against 1,000, until served, a restart, memory", 300, 0, onKubernetes(clusterTopics)},
 		{networkScenario, "three brokers on sshfs with 1 ms of delay: produce, tail and backlog, against plain files and Kafka", 240, 0, onKubernetes(onNetworkVolume)},
@@ -185,87 +179,4 @@ func (f *failover) kill(s *brokerSet, victim int32, topic string, led []int32) (
 	// The new segments also hold the batch that was produced afterwards.
 	f.copiedBytes -= float64(len(led) * s.BatchLen())
 	return err
-}
-
-// The kinds of calls that commitRoundCalls counts. Appends to segments end in the page cache, and the
-// assignment is polled by the clock, so neither is part of a round.
-var roundCallKinds = []string{"journal writes", "syncs", "fence reads"}
-
-func roundCallKind(c rig.FileCall, topic string) int {
-	journal := strings.Contains(filepath.Base(c.Path), "journal")
-	switch {
-	case strings.Contains(c.Name, "sync") && (journal || strings.Contains(c.Path, "/"+topic+"-")):
-		return 1
-	case strings.Contains(c.Name, "write") && journal:
-		return 0
-	case strings.Contains(c.Name, "read") && filepath.Base(c.Path) == "fence":
-		return 2
-	}
-	return -1
-}
-
-// commitRoundCalls counts the system calls that wait for the volume, with 1 and 100 partitions in each request.
-func commitRoundCalls(o options, k *controlPlane, out io.Writer) (figures []figure, err error) {
-	var totals []float64
-	err = withBrokers(o, k, func(s *brokerSet) error {
-		for _, partitions := range []int{1, 100} {
-			perRound, committed, err := s.countRoundCalls(partitions)
-			if err != nil {
-				return err
-			}
-			total := 0.0
-			for kind, n := range perRound {
-				total += n
-				name := fmt.Sprintf("%s per commit round, requests to %d", roundCallKinds[kind], partitions)
-				figures = append(figures, newFigure(roundsScenario, "kaas", name, "calls", fmt.Sprintf("%.1f partitions per round", committed), []float64{n}))
-			}
-			totals = append(totals, total)
-			fmt.Fprintf(out, "%-24s %.1f partitions per round: %q %.2f\n", roundsScenario, committed, roundCallKinds, perRound)
-		}
-		return nil
-	})
-	if err != nil {
-		return figures, err
-	}
-	const name = "writes and reads of the volume per commit round, 100 partitions against 1"
-	return append(figures, newFigure(roundsScenario, "kaas", name, "1", "includes calls on timers", ratios(totals[1:], totals[:1]))), nil
-}
-
-// countRoundCalls returns the calls per round by kind, and the partitions per round.
-func (s *brokerSet) countRoundCalls(partitions int) (perRound []float64, committed float64, err error) {
-	topic, broker := fmt.Sprint("round", partitions), s.brokers[0]
-	if err := s.createOn(0, topic, partitions); err != nil {
-		return nil, 0, err
-	}
-	all := partitionsBelow(partitions)
-	produce := func() (err error) {
-		for i := 0; i < 200 && err == nil; i++ {
-			err = s.Produce(topic, all, nil)
-		}
-		return err
-	}
-	var rounds, inRounds int64
-	addCounters := func(sign int64) error {
-		r, err1 := rig.Metric(broker.httpAddress, "kaas_commit_round_seconds_count")
-		p, err2 := rig.Metric(broker.httpAddress, "kaas_commit_round_partitions_total")
-		rounds, inRounds = rounds+sign*r, inRounds+sign*p
-		return errors.Join(err1, err2)
-	}
-	if err := errors.Join(produce(), addCounters(-1)); err != nil {
-		return nil, 0, err
-	}
-	calls, err := broker.TracedFiles(broker.dir, produce)
-	if err = errors.Join(err, addCounters(1)); err != nil {
-		return nil, 0, err
-	}
-	perRound = make([]float64, len(roundCallKinds))
-	for call, n := range calls {
-		if kind := roundCallKind(call, topic); kind >= 0 {
-			perRound[kind] += float64(n) / float64(rounds)
-		}
-	}
-	if rounds == 0 || perRound[0] == 0 || perRound[2] == 0 {
-		return nil, 0, fmt.Errorf("strace shows no journal write or no fence read in %d rounds: %v", rounds, calls)
-	}
-	return perRound, float64(inRounds) / float64(rounds), nil
 }

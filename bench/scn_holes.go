@@ -17,7 +17,7 @@ const (
 func backlogWithHoles(o options, out io.Writer) (figures []figure, err error) {
 	l := rig.CostOfAByte(1)
 	l.Consumers, l.MaxPartitionBytes, l.MaxBytes = 2, 1<<20, 1<<20
-	sides := unforced()[:2]
+	sides := []side{{"kaas", startKaas(neverFlush), 1}, {rawSide + rawSendfile, startRaw(rawSendfile), 1}}
 	subjects, err := startAll(o, l, sides...)
 	if err != nil {
 		return nil, err

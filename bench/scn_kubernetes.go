@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
@@ -17,74 +16,6 @@ import (
 
 // idleLoad is for a broker whose driver is not used.
 var idleLoad = rig.Load{Partitions: 1, BatchBytes: 100, ValueBytes: 10}
-
-// createToProduce times CreateTopics and the first produce together. The reference creates the
-// object that the broker created, in a namespace that nobody watches.
-func createToProduce(o options, k *controlPlane, out io.Writer) (_ []figure, err error) {
-	const scenario = "kubernetes-create"
-	broker, namespace, err := k.startCluster(o, idleLoad)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(broker.explain(err), broker.close()) }()
-	caller, err := rig.Dial(broker.address)
-	if err != nil {
-		return nil, err
-	}
-	defer caller.Close()
-	unwatched, err := k.Namespace(k.ctx)
-	if err != nil {
-		return nil, err
-	}
-	var object topicObject
-	sides, created := []string{"kaas", "bare create"}, 0
-	create := func(side int) error {
-		created++
-		object.Metadata.Name = fmt.Sprintf("topic-%d", created)
-		if side == 1 {
-			return k.Do(k.ctx, http.MethodPost, topicsPath(unwatched), object, nil)
-		}
-		if err := rig.CreateTopics(caller, "topic", created, 1); err != nil {
-			return err
-		}
-		return rig.ProduceToEach(caller, []string{object.Metadata.Name})
-	}
-	if err := create(0); err != nil {
-		return nil, err
-	}
-	if err := k.Do(k.ctx, http.MethodGet, topicsPath(namespace)+"/topic-1", nil, &object); err != nil {
-		return nil, err
-	}
-	const warmUp = 10 // creates before each turn; the other side's late writes end meanwhile
-	perTurn := o.Topics / 40
-	var p50, p99 [2][]float64
-	err = turns(o.Rounds, len(sides), func(side int) error {
-		var took rig.Latencies
-		for range warmUp + perTurn {
-			begin := time.Now()
-			if err := create(side); err != nil {
-				return err
-			}
-			took = append(took, time.Since(begin))
-		}
-		took = took[warmUp:]
-		slices.Sort(took)
-		p50[side], p99[side] = append(p50[side], took.At(0.5)), append(p99[side], took.At(0.99))
-		fmt.Fprintf(out, "%-24s %-14s p50 %.2f ms, p99 %.2f ms\n", scenario, sides[side], took.At(0.5), took.At(0.99))
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	note := fmt.Sprintf("%d topics in each turn, one at a time, acks=1; etcd does not sync", perTurn)
-	var figures []figure
-	for i, side := range sides {
-		figures = append(figures, newFigure(scenario, side, "p50", "ms", "", p50[i]), newFigure(scenario, side, "p99", "ms", "", p99[i]))
-	}
-	return append(figures,
-		newFigure(scenario, "kaas", "p50, ratio to a bare create", "1", "", ratios(p50[0], p50[1])),
-		newFigure(scenario, "kaas", "p99, ratio to a bare create", "1", note, ratios(p99[0], p99[1]))), nil
-}
 
 // applyToServed times kubectl apply until the broker leads every topic. The reference is the same
 // apply in a namespace that nobody watches, so the operator's load does not lengthen it.
@@ -232,38 +163,4 @@ func (k *controlPlane) createTopics(namespace string, count int) error {
 	}
 	writers.Wait()
 	return errors.Join(failures[:]...)
-}
-
-// clusterProduce compares the broker's CPU time in both modes. The API server runs beside both.
-func clusterProduce(o options, k *controlPlane, out io.Writer) (figures []figure, err error) {
-	const scenario = "kubernetes-produce"
-	inCluster := func(o options, l rig.Load) (*subject, error) {
-		broker, _, err := k.startCluster(o, l)
-		if err != nil {
-			return nil, err
-		}
-		if err := broker.driver.CreateTopic([][2]string{{"flush.messages", neverFlush}}); err != nil {
-			return nil, errors.Join(broker.explain(err), broker.close())
-		}
-		return broker, nil
-	}
-	sides := []side{{"kaas", inCluster, 1}, {"standalone", startKaas(neverFlush), 1}}
-	bytes := o.Bytes
-	for _, load := range []struct {
-		kib   int
-		bytes int64
-	}{{64, bytes}, {4, bytes / 2}} {
-		l := rig.CostOfAByte(1)
-		l.Consumers, l.BatchBytes, o.Bytes = 0, load.kib<<10, load.bytes
-		// Two processes of one binary differ by a few percent, so many pairs are needed.
-		samples, err := measureInTurn(o, scenario, l, 3*o.Rounds, sides, out)
-		if err != nil {
-			return figures, err
-		}
-		name := fmt.Sprintf("CPU, %d KB batches", load.kib)
-		cluster, standalone := each(samples[0], cpuPerGB), each(samples[1], cpuPerGB)
-		figures = append(figures, newFigure(scenario, "kaas", name, "s/GB", "", cluster), newFigure(scenario, "standalone", name, "s/GB", "", standalone),
-			newFigure(scenario, "kaas", name+", ratio to standalone", "1", "", ratios(cluster, standalone)))
-	}
-	return figures, nil
 }

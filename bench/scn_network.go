@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -130,4 +131,28 @@ func (v *networkVolume) readCold(bytes int64) (_ rig.Outcome, err error) {
 		read, err := readAllFiles(filepath.Join(v.mounts[node], name))
 		return rig.Outcome{Bytes: read}, err
 	})
+}
+
+func readAllFiles(dir string) (size int64, err error) {
+	buffer := make([]byte, 256<<10)
+	err = filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		f, err := os.Open(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // a temporary file of the broker
+		}
+		if err != nil {
+			return err
+		}
+		for n := 0; err == nil; size += int64(n) {
+			n, err = f.Read(buffer)
+		}
+		if err == io.EOF {
+			err = nil
+		}
+		return errors.Join(err, f.Close())
+	})
+	return size, err
 }

@@ -3,10 +3,13 @@ package bench
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"kaas/bench/rig"
 )
@@ -146,8 +149,8 @@ func startKaas(flushMessages string, settings ...string) func(options, rig.Load)
 	}
 }
 
-// startLoop starts one of the loops of this program.
-func startLoop(o options, l rig.Load, arguments func(address, dir string) []string) (*subject, error) {
+// startRawLoop starts the raw loop, which is a command of this program.
+func startRawLoop(o options, l rig.Load, how string) (*subject, error) {
 	dir, err := os.MkdirTemp(o.DataParent, "kaas-bench-raw-")
 	if err != nil {
 		return nil, err
@@ -158,7 +161,7 @@ func startLoop(o options, l rig.Load, arguments func(address, dir string) []stri
 		s.address, err = rig.FreeAddress()
 	}
 	if err == nil {
-		s.arguments = append([]string{self, "bench"}, arguments(s.address, dir)...)
+		s.arguments = []string{self, "bench", "raw-loop", s.address, dir, fmt.Sprint(l.Partitions), how}
 		err = s.again()
 	}
 	if err != nil {
@@ -170,14 +173,8 @@ func startLoop(o options, l rig.Load, arguments func(address, dir string) []stri
 
 func startRaw(how string) func(options, rig.Load) (*subject, error) {
 	return func(o options, l rig.Load) (*subject, error) {
-		return startLoop(o, l, func(address, dir string) []string {
-			return []string{"raw-loop", address, dir, fmt.Sprint(l.Partitions), how}
-		})
+		return startRawLoop(o, l, how)
 	}
-}
-
-func startEcho(o options) (*subject, error) {
-	return startLoop(o, rig.Load{Partitions: 1, BatchBytes: 100, ValueBytes: 10}, func(address, _ string) []string { return []string{"echo-loop", address} })
 }
 
 // startAll starts several sides that then run in turn.
@@ -230,3 +227,45 @@ func cpuOf(s *subject, work func() error) (float64, error) {
 	after, err := s.CPU()
 	return after.Since(before).Total.Seconds(), err
 }
+
+// awaitReady waits until /readyz says so, and returns the time since exec.
+func awaitReady(s *subject) (time.Duration, error) {
+	client := http.Client{Timeout: 5 * time.Second}
+	defer client.CloseIdleConnections()
+	for {
+		response, err := client.Get("http://" + s.httpAddress + "/readyz")
+		ready := err == nil && response.StatusCode == http.StatusOK
+		if err == nil {
+			_ = response.Body.Close() // its words are not wanted
+		}
+		took := time.Since(s.Started)
+		switch {
+		case ready:
+			return took, nil
+		case took > 4*rig.Patience:
+			return took, s.explain(fmt.Errorf("not ready after %v", took))
+		}
+		time.Sleep(500 * time.Microsecond)
+	}
+}
+
+func getPage(address, path string) (string, error) {
+	response, err := (&http.Client{Timeout: rig.Patience}).Get("http://" + address + path)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("GET %s: %s", path, response.Status)
+	}
+	return string(body), err
+}
+
+// idleCPU is the share of one processor that a subject uses for a while.
+func idleCPU(s *subject, length time.Duration) (float64, error) {
+	cpu, err := cpuOf(s, func() error { time.Sleep(length); return nil })
+	return 100 * cpu / length.Seconds(), err
+}
+
+const rawSide = "raw-"

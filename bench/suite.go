@@ -43,48 +43,25 @@ func (s scenario) usually(rounds int) time.Duration {
 // scenarios are those of --rows all, in their order.
 func scenarios() []scenario {
 	return []scenario{
-		{"bytes", "the cost of a byte: produce and follow, against the raw loop", 25, 0, costOfBytes},
-		{"drain", "a warm backlog, against sendfile and mmap", 50, 0, drain},
 		{holesScenario, "a backlog of which 0.02 % was evicted, against sendfile", 25, 0, backlogWithHoles},
-		{"fan-out", "8 readers at the tail", 10, 0, fanOut},
-		{"storm", "small keyed requests of 200 connections, against a bare gnet echo", 20, 0, storm},
-		{"durable", "acks=all after fdatasync: throughput with 20, 80 and 320 batches in flight", 100, 0, durable},
-		{"durable-acks", "acks=all after fdatasync: latency against a bare fdatasync, and by partitions", 470, 0, durableAcks},
 		{"tail", "latency at a fixed rate, with and without a reader at the tail, quiet and among cold reads, stalled readers and idle polls", 220, 0, tailLatency},
 		{"start-up", "exec to ready, to the first acknowledged produce, idle memory", 25, 0, startUp},
-		{"idle", "1,000 idle partitions and 1,000 idle consumers, against a raw loop of the same polls", 75, 0, idleConsumers},
-		{"partitions", "10 to 10,000 partitions: cost of a request, against bare writes; idle, open time", 60, 0, manyPartitions},
-		{"connections", "10 to 5,000 connections: cost of a request, against a bare gnet echo", 25, 0, manyConnections},
 		{growthScenario, "1,000 to 10,000 topics and ACLs: a restart, one edit, the first write, CreateAcls", 75, 0, growth},
-		{"profiling", "what pushing profiles to a Pyroscope server costs", 130, 0, profilingCost},
 		{"pgo", "what the build's profile gains, with a 95 % interval", 140, 0, profileGain},
-		{"append", "produce only, against the raw loop", 10, 0, appendOnly},
-		{"groups", "1,000 members in one group, 1,000 groups of 3", 35, 0, groups},
-		{"commits", "offset commits of small groups", 25, 0, commits},
-		{"admin", "1,000 topics made one by one and in one request", 20, 0, manyTopics},
-		{"acls", "100,000 ACLs", 20, 0, manyACLs},
-		{"retention", "latency of a durable producer while retention, or the deletion of a topic, frees the disk", 180, 0, deletions},
 		{retainedScenario, "64 KB batches to 4 partitions while retention deletes, against the minimal server", 40, 0, produceWithRetention},
 		{"recovery", "a start after kill -9", 60, 0, recovery},
-		{"micro", "Go benchmarks of single packages, among them authorisation", 45, 0, micro},
 	}
 }
 
 // knownScenarios adds the headline, and those that run only when they are named, most because they need other programs.
 func knownScenarios() []scenario {
 	known := append(slices.Concat(headlineScenarios(), scenarios()),
-		scenario{"monitoring", "CPU of produce with a scraper and an open console, against without", 35, 0, monitoringCost},
 		scenario{goals.Busiest, "the share of the CPU time that each goroutine takes under three saturating loads", 80, 0, busiest},
 		scenario{"scrape", "a scrape of 10,000 partitions with consumer lag in each", 20, 0, scrapeCost},
 		scenario{goals.FirstUse, "an ephemeral broker from exec to a group's first record and a first transaction, against Kafka", 90, 0, firstUses},
-		scenario{"cli", "kaas topics list, against kafka-topics --list", 15, 0, listTopics},
 		scenario{searchScenario, "kaas consume --grep against kcat and grep, and produce beside a search in the console", 150, 0, searchSpeed},
-		scenario{"doctor", "kaas doctor, against a plain read of the same files", 25, 0, doctorSpeed},
-		scenario{"tls", "produce, fetch and handshakes over TLS, against a bare crypto/tls loop", 60, 0, costOfTLS},
-		scenario{"kubernetes-create", "CreateTopics to the first acknowledged produce in cluster mode, against a bare create", 60, 0, onKubernetes(createToProduce)},
 		scenario{"kubernetes-apply", "1,000 topics from kubectl apply to served, against the apply alone", 150, 0, onKubernetes(applyToServed)},
 		scenario{"kubernetes-operator", "the operator's memory, idle and with 10,000 topics", 150, 0, onKubernetes(operatorMemory)},
-		scenario{"kubernetes-produce", "CPU of produce in cluster mode, against standalone", 120, 0, onKubernetes(clusterProduce)},
 	)
 	return slices.Concat(known, clusterScenarios(), bucketScenarios(), shareScenarios(), mirrorScenarios(), linkScenarios(), sustainedScenarios())
 }

@@ -63,7 +63,7 @@ func (v volumeOptions) needsBase(scenario string) bool {
 	if len(v.Sides) > 0 {
 		return slices.Contains(v.Sides, goals.BaseSide)
 	}
-	return slices.Contains([]string{ownSteadyScenario, cloudRecoveryScenario, takeoverScenario}, scenario)
+	return slices.Contains([]string{cloudRecoveryScenario, takeoverScenario}, scenario)
 }
 
 // choose returns the entrants that --load-sides names, in that order. A scenario without a base of

@@ -3,8 +3,6 @@ package bench
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -59,18 +57,16 @@ func (s *subject) newTopic(partitions int, config [][2]string) error {
 // clientLoad is a load of `kaas bench load`, with records of 1 KB.
 type clientLoad struct {
 	partitions int
-	rate       float64 // records per second; 0 is the closed loop
+	rate       float64 // records per second
 	keyed      bool
 	producers  int // of a keyed load; 0 means 4
 	progress   func(generator.Point)
 }
 
 var (
-	steadyLoad      = clientLoad{partitions: steadyPartitions, rate: steadyRate}
-	wideLoad        = clientLoad{partitions: 1000, rate: 20_000, keyed: true}
-	saturatedLoad   = clientLoad{partitions: 100, keyed: true}
-	producersLoad   = clientLoad{partitions: 100, rate: 10_000, keyed: true, producers: 50}
-	clusterModeLoad = clientLoad{partitions: 100, rate: 5000, keyed: true}
+	steadyLoad    = clientLoad{partitions: steadyPartitions, rate: steadyRate}
+	wideLoad      = clientLoad{partitions: 1000, rate: 20_000, keyed: true}
+	producersLoad = clientLoad{partitions: 100, rate: 10_000, keyed: true, producers: 50}
 )
 
 func (l clientLoad) plan(o options, s *subject) generator.Plan {
@@ -79,9 +75,6 @@ func (l clientLoad) plan(o options, s *subject) generator.Plan {
 	plan.Duration, plan.Interval = o.Volume.LoadTime, 500*time.Millisecond
 	if l.keyed {
 		plan.Keys, plan.Linger, plan.Producers = 100_000, 5*time.Millisecond, cmp.Or(l.producers, 4)
-	}
-	if l.rate == 0 { // the final sync also writes what a warm-up has left
-		plan.InFlight, plan.WarmUp = 4000, 0
 	}
 	return plan
 }
@@ -206,20 +199,6 @@ func throughputReadings(b bout) []reading {
 	}, writtenPerByte(b.written, b.Bytes)...)
 }
 
-// throughput runs the closed loop. Only retention keeps it from filling the volume.
-func (l clientLoad) throughput(o options, s *subject, config [][2]string) ([]reading, error) {
-	if err := s.newTopic(l.partitions, config); err != nil {
-		return nil, err
-	}
-	return throughputOf(o, s, func(int64) (rig.Outcome, error) {
-		result, err := generator.Run(o.ctx, l.plan(o, s), nil)
-		if err != nil {
-			return rig.Outcome{}, err
-		}
-		return rig.Outcome{Bytes: result.Summary.Acked * recordValueBytes, Took: time.Duration(result.Summary.Elapsed * 1e9)}, nil
-	})
-}
-
 // largeBatches is the load of produce-4.
 func largeBatches(o options, s *subject, config [][2]string) ([]reading, error) {
 	if err := s.newTopic(4, config); err != nil {
@@ -238,52 +217,4 @@ func largeBatches(o options, s *subject, config [][2]string) ([]reading, error) 
 		}
 		return sum, nil
 	})
-}
-
-// producerPerfTest sends what half of the disk takes in the run's time. The tool's own clock
-// leaves out the start of its JVM.
-func producerPerfTest(o options, s *subject, config [][2]string) ([]reading, error) {
-	if err := errors.Join(fetchKafka(o.ctx, o.Headline.Launcher), s.newTopic(1, config)); err != nil {
-		return nil, err
-	}
-	return throughputOf(o, s, func(mostBytes int64) (rig.Outcome, error) {
-		records := mostBytes / 2 / perfRecordBytes
-		output, err := perfProducer.run(o, s.address, s.driver.Topic, records)
-		if err != nil {
-			return rig.Outcome{}, err
-		}
-		total := regexp.MustCompile(fmt.Sprintf(`(?m)^%d records sent, ([1-9]\d*)`, records)).FindStringSubmatch(output)
-		if total == nil {
-			return rig.Outcome{}, fmt.Errorf("the tool printed no rate: %.2000s", output)
-		}
-		rate, err := strconv.ParseFloat(total[1], 64)
-		return rig.Outcome{Bytes: records * perfRecordBytes, Took: time.Duration(1e9 * float64(records) / rate)}, err
-	})
-}
-
-// appendLoop is the disk loop with so many bytes between the syncs of each file.
-func appendLoop(files int, syncBytes int64) entrant {
-	return entrant{goals.LoopSide, func(o options) ([]reading, error) {
-		b, err := runAppendLoop(o, files, syncBytes)
-		return throughputReadings(b), err
-	}}
-}
-
-// halfOfTheDisk reports half of the disk's peak, for which a short run is enough.
-func halfOfTheDisk(name string) entrant {
-	return entrant{goals.HalfDiskSide, func(o options) ([]reading, error) {
-		o.Volume.LoadTime = min(o.Volume.LoadTime, 5*time.Second)
-		b, err := runAppendLoop(o, 4, 4096_000)
-		return []reading{{name, "MB/s", b.rate() / 2, ""}}, err
-	}}
-}
-
-func runAppendLoop(o options, files int, syncBytes int64) (bout, error) {
-	mostBytes, err := prepareThroughput(o)
-	if err != nil {
-		return bout{}, err
-	}
-	o.memory = nil // it is warm
-	loop := rig.DiskLoop{Dir: o.DataParent, Files: files, InFlightBytes: int64(files) * syncBytes}
-	return timeBounded(func(bytes int64) (bout, error) { return diskBout(o, loop, bytes) }, mostBytes, o.Volume.LoadTime)()
 }

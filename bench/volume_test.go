@@ -88,13 +88,13 @@ func TestVolumeFlags(t *testing.T) {
 		"--base=/nowhere": "make bench-base",
 	} {
 		var v volumeOptions
-		command, chosen := &cobra.Command{}, volumeScenarios()
+		command, chosen := &cobra.Command{}, sustainedScenarios()
 		v.addFlags(command)
 		if err := command.ParseFlags([]string{"--base=.", flag}); err != nil {
 			t.Fatal(err)
 		}
 		err := v.apply(chosen, map[string]string{})
-		got := chosen[1].name
+		got := chosen[0].name
 		if err != nil {
 			got = err.Error()
 		}
@@ -130,7 +130,7 @@ func TestPartsOfTheReadmeKeepTheirScenario(t *testing.T) {
 	v.addFlags(&cobra.Command{})
 	chosen, err := selected("readme-cloud/steady,readme-cloud/wide")
 	err = errors.Join(err, v.apply(chosen, map[string]string{}))
-	if err != nil || len(chosen) != 2 || chosen[1].name != goals.ReadmeCloud {
+	if err != nil || len(chosen) != 2 || chosen[0].name != goals.ReadmeCloud {
 		t.Errorf("%+v: %v", chosen, err)
 	}
 	for _, rows := range []string{"readme-cloud/narrow", "cloud-wide/wide"} {

@@ -10,8 +10,6 @@ import (
 const (
 	ToKafka = ", ratio to kafka"
 	ToFloor = ", ratio to the floor"
-	// Deprecated: no figure has this suffix any more.
-	ToEither = ", ratio to kafka or to the floor"
 )
 
 // The figures of the headline.

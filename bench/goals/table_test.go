@@ -15,9 +15,9 @@ func echo(value float64) Figure {
 	return single("storm", "requests per CPU second, ratio to a bare gnet echo", value)
 }
 
-// allocations is a row with a target.
-func allocations(value float64) Figure {
-	return single("bytes, 64 KB", "allocations", value)
+// largestShare is a row with a target.
+func largestShare(value float64) Figure {
+	return single("busiest, 100 B", LargestShare, value)
 }
 
 func single(scenario, name string, value float64) Figure {
@@ -49,18 +49,18 @@ func TestPieces(t *testing.T) {
 	failure := func(scenario, why string) Figure {
 		return Figure{Scenario: scenario, Side: "kaas", Name: "not measured", Verdict: Failed, Note: why}
 	}
-	run("aaaa", "2026-01-01T10:00:00Z", echo(0.4), allocations(2), Figure{Scenario: "storm", Side: "kaas", Name: "a row that is measured no more", Values: []float64{1}})
-	run("bbbb", "2026-01-01T12:00:00Z", echo(0.6), allocations(0))
+	run("aaaa", "2026-01-01T10:00:00Z", echo(0.4), largestShare(20), Figure{Scenario: "storm", Side: "kaas", Name: "a row that is measured no more", Values: []float64{1}})
+	run("bbbb", "2026-01-01T12:00:00Z", echo(0.6), largestShare(0))
 	run("bbbb", "2026-01-01T11:00:00Z", echo(0.5)) // began before and ended after the one that counts
 	run("bbbb", "2026-01-02T09:00:00Z", failure("drain", "the disk is gone\nand more"))
-	run("bbbb", "2026-01-02T09:30:00Z", failure("bytes", "no space"))
+	run("bbbb", "2026-01-02T09:30:00Z", failure("busiest", "no space"))
 	for _, c := range []struct {
 		commit string
 		since  time.Time
 		want   []string
 		not    string
 	}{
-		{"", time.Time{}, []string{"0.6", "met", "bbbb", "drain: the disk is gone", "bytes: no space", "1 targets met, 0 missed, 2 scenarios failed"}, "no more"},
+		{"", time.Time{}, []string{"0.6", "met", "bbbb", "drain: the disk is gone", "busiest: no space", "1 targets met, 0 missed, 2 scenarios failed"}, "no more"},
 		{"cc", time.Time{}, []string{"not measured", "no rows"}, "storm"},
 		{"aa", time.Time{}, []string{"0.4", "0 targets met, 1 missed", "no more"}, "drain: "},
 		{"", time.Date(2026, 1, 1, 11, 30, 0, 0, time.UTC), []string{"0.6"}, "0.4"},
@@ -122,7 +122,7 @@ func TestReferencesAreShownWithAll(t *testing.T) {
 func TestVerdictsOfADocument(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "doc.md")
-	lines := []Line{{Header{Commit: "c0ffee", Host: Host{CPU: "a processor", Cores: 2}}, allocations(0).Judged()}}
+	lines := []Line{{Header{Commit: "c0ffee", Host: Host{CPU: "a processor", Cores: 2}}, largestShare(0).Judged()}}
 	for begin, old := range map[string]string{"<!-- verdicts: make bench-docs -->": "", "<!-- verdicts: make bench-table INTO=docs/benchmarks.md -->": "| old |\n"} {
 		if err := os.WriteFile(path, []byte("before\n"+begin+"\n"+old+"<!-- verdicts end -->\nafter\n"), 0o644); err != nil {
 			t.Fatal(err)

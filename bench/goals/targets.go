@@ -2,7 +2,6 @@ package goals
 
 import (
 	"regexp"
-	"slices"
 
 	"kaas/bench/internal/linkrows"
 )
@@ -18,24 +17,10 @@ type target struct {
 
 // targets are all that are in force. An entry here is all that a new one needs.
 var targets = []target{
-	{
-		// The regression guard enforces this bound. Timers and collections account for the tenth.
-		words:    "no allocations per request",
-		scenario: regexp.MustCompile(`^bytes(, .*)?$`),
-		name:     "allocations",
-		bound:    0.1,
-	},
 	ratioTarget("cloud-steady", AckP99, LoopSide, 2),
 	ratioTarget("cloud-wide", AckP50, UnsyncedSide, 3),
 	ratioTarget("cloud-wide", DeviceBytes, LoopSide, 1.25),
-	ratioTarget("cloud-saturated", Throughput, LoopSide, 0.8),
-	ratioTarget("cloud-batches", Throughput, LoopSide, 0.9),
-	ratioTarget("cloud-perf-tool", Throughput, HalfDiskSide, 0.9),
-	ratioTarget("cloud-backlog", AckP99, AloneSide, 3),
-	ratioTarget("cloud-backlog", ReaderRate, HalfDiskSide, 1),
 	// The base of these is e7d57c8c.
-	ratioTarget("own-steady", AckP99, BaseSide, 0.5),
-	ratioTarget("own-steady", CPUShare, BaseSide, 0.75),
 	ratioTarget("cloud-recovery", RecoveryTime, BaseSide, 1.5),
 	ratioTarget("own-takeover", TakeoverTime, BaseSide, 1.5),
 	ratioTarget(FirstUse, FirstReadTime, "kafka", 0.05),
@@ -103,14 +88,4 @@ func (f Figure) Judged() Figure {
 		f.Verdict = ""
 	}
 	return f
-}
-
-// Unknown are the targets whose rows belong to none of the scenarios.
-func Unknown(scenarios []string) (words []string) {
-	for _, t := range targets {
-		if !slices.ContainsFunc(scenarios, t.scenario.MatchString) {
-			words = append(words, t.words)
-		}
-	}
-	return words
 }

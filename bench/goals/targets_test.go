@@ -25,9 +25,9 @@ func TestMedianDecidesTheVerdict(t *testing.T) {
 
 func TestStoredRowsGetTheTargetsInForce(t *testing.T) {
 	t.Parallel()
-	changed := allocations(0.5)
-	changed.Target, changed.Verdict = "≤ 1", Met
-	if f := changed.Judged(); f.Target != "≤ 0.1" || f.Verdict != Missed {
+	changed := largestShare(8)
+	changed.Target, changed.Verdict = "≤ 10", Met
+	if f := changed.Judged(); f.Target != "≤ 6" || f.Verdict != Missed {
 		t.Errorf("under another bound: %+v", f)
 	}
 	for stored, want := range map[string]string{Met: "", Missed: "", Failed: Failed, NotMeasured: NotMeasured} {

@@ -19,16 +19,13 @@ const (
 // The references of the sustained scenarios.
 const (
 	LoopSide        = "bare-loop"
-	HalfDiskSide    = "half-of-the-disk"
 	UnsyncedSide    = "kaas-unsynced"
-	AloneSide       = "kaas-without-reader"
 	BaseSide        = "base"
 	SyncedKafkaSide = "kafka-synced"
 )
 
 // The figures of the sustained scenarios, beside those of the headline.
 const (
-	ReaderRate   = "throughput of the reader"
 	RecoveryTime = "time to recover"
 	TakeoverTime = "time to take over"
 	RunLength    = "length of the run"
@@ -52,7 +49,7 @@ func ratioTarget(scenario, name, side string, bound float64) target {
 		scenario: regexp.MustCompile("^" + scenario + "(, .*)?$"),
 		name:     RatioTo(name, side),
 		bound:    bound,
-		atLeast:  name == Throughput || name == ReaderRate,
+		atLeast:  name == Throughput,
 	}
 	t.words = fmt.Sprintf("%s %s × %s in %s", name, t.judge(Figure{}).Target, side, scenario)
 	return t

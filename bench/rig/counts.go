@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,23 +40,6 @@ func (p *Process) trace(output string, work func() error, options ...string) err
 		err = errors.Join(err, errors.New("strace does not detach"))
 	}
 	return err
-}
-
-// FileCall is a system call on a file.
-type FileCall struct{ Name, Path string }
-
-// TracedFiles counts the positioned reads and writes and the syncs of a child while work runs; dir is for scratch.
-func (p *Process) TracedFiles(dir string, work func() error) (map[FileCall]int64, error) {
-	output := filepath.Join(dir, "strace")
-	if err := p.trace(output, work, "-y", "-s", "0", "--trace=/^p(read|write)|sync"); err != nil {
-		return nil, err
-	}
-	text, err := os.ReadFile(output)
-	calls := map[FileCall]int64{}
-	for _, match := range regexp.MustCompile(`(?m)^\d+ +(\w+)\((?:\d+<([^>]*)>)?`).FindAllStringSubmatch(string(text), -1) {
-		calls[FileCall{match[1], match[2]}]++
-	}
-	return calls, err
 }
 
 // Traced counts the system calls of all threads of a child while work runs; dir is for scratch.

@@ -161,32 +161,26 @@ func TestOpensNoFasterThanAccepted(t *testing.T) {
 	}
 }
 
-// TestLoopsGreet: what brokers are compared with answers the question that follows some of many connections.
-func TestLoopsGreet(t *testing.T) {
+// The raw loop answers the request with which an opener waits for its connections to be accepted.
+func TestRawLoopGreets(t *testing.T) {
 	t.Parallel()
-	for name, run := range map[string]func(address, dir string) error{
-		"raw":   func(address, dir string) error { return RunRaw(address, dir, 1, false, false) },
-		"echo":  func(address, _ string) error { return RunEcho(address) },
-		"polls": func(address, _ string) error { return RunPolls(address, time.Hour) },
-	} {
-		address, err := FreeAddress()
+	address, err := FreeAddress()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	go func() {
+		if err := RunRaw(address, dir, 1, false, false); err != nil { // serves until the process ends
+			panic(err)
+		}
+	}()
+	awaitListening(t, address)
+	open := opener{address: address}
+	for range 2 * unseen {
+		conn, err := open.dial()
 		if err != nil {
 			t.Fatal(err)
 		}
-		dir := t.TempDir()
-		go func() {
-			if err := run(address, dir); err != nil { // serves until the process ends
-				panic(err)
-			}
-		}()
-		awaitListening(t, address)
-		open := opener{address: address}
-		for range 2 * unseen {
-			conn, err := open.dial()
-			if err != nil {
-				t.Fatalf("%s: %v", name, err)
-			}
-			defer conn.Close()
-		}
+		defer conn.Close()
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"sync"
@@ -147,4 +148,26 @@ func PacedSyncs(dir string, recordBytes int, rate float64, length time.Duration)
 	thread.Wait()
 	slices.Sort(found)
 	return found, err
+}
+
+// createFiles makes files that are going to be removed; closeAll is also for those before an error.
+func createFiles(dir string, count int) (files []*os.File, closeAll func(), err error) {
+	for i := 0; i < count && err == nil; i++ {
+		var f *os.File
+		if f, err = os.Create(filepath.Join(dir, fmt.Sprint(i))); err == nil {
+			files = append(files, f)
+		}
+	}
+	return files, func() {
+		for _, f := range files {
+			_ = f.Close() // nobody reads it
+		}
+	}, err
+}
+
+// threadCPU is in nanoseconds.
+func threadCPU() (int64, error) {
+	var now unix.Timespec
+	err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &now)
+	return now.Nano(), err
 }

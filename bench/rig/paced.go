@@ -112,6 +112,3 @@ func errorAt(what string, at int) func([]byte) error {
 		return nil
 	}
 }
-
-// AnyAnswer takes what comes: the other side is an echo.
-func AnyAnswer([]byte) error { return nil }

@@ -37,7 +37,7 @@ func TestPacedChargesAStall(t *testing.T) {
 	const frames, stall = 20, 100 * time.Millisecond
 	frame := make([]byte, 1<<20)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
-	p := &Paced{Address: slowEcho(t, stall, frames, len(frame)), Frames: [][]byte{frame}, Check: AnyAnswer, Connections: 1, Rate: 1000, Length: frames * time.Millisecond}
+	p := &Paced{Address: slowEcho(t, stall, frames, len(frame)), Frames: [][]byte{frame}, Check: anyAnswer, Connections: 1, Rate: 1000, Length: frames * time.Millisecond}
 	if l, err := p.Run(); err != nil || len(l) != frames || l[0] < stall-p.Length {
 		t.Errorf("%v, %v", l, err)
 	}
@@ -46,3 +46,5 @@ func TestPacedChargesAStall(t *testing.T) {
 		t.Errorf("a server that closes early: %v", err)
 	}
 }
+
+func anyAnswer([]byte) error { return nil }

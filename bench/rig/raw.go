@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 
 	"kaas/internal/base/crc32c"
@@ -476,4 +477,11 @@ func (s *rawServer) arm(c *rawConn, writable bool) error {
 		events |= unix.EPOLLOUT
 	}
 	return s.watch(unix.EPOLL_CTL_MOD, c.fd, events)
+}
+
+// unpace takes BBR from a listener, as the broker does for peers on its machine: a limit must not pay for timers that it is spared.
+func unpace(listener int) {
+	if control, err := unix.GetsockoptString(listener, unix.IPPROTO_TCP, unix.TCP_CONGESTION); err == nil && strings.HasPrefix(control, "bbr") {
+		_ = unix.SetsockoptString(listener, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "reno") // what is refused here is refused to the broker
+	}
 }

@@ -2,18 +2,13 @@ package rig
 
 import (
 	"encoding/binary"
-	"errors"
 	"math/rand/v2"
-	"net"
-	"os"
 	"runtime"
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/crc32c"
 )
@@ -137,21 +132,22 @@ func TestFramesDecode(t *testing.T) {
 	}
 }
 
-// A paced run and its parts, against the echo.
-func TestAgainstEcho(t *testing.T) {
+// A paced run and its parts, against the raw loop.
+func TestPacedAndStorm(t *testing.T) {
 	t.Parallel()
 	address, err := FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}
+	dir := t.TempDir()
 	go func() {
-		if err := RunEcho(address); err != nil { // serves until the process ends
+		if err := RunRaw(address, dir, 1, false, false); err != nil { // serves until the process ends
 			panic(err)
 		}
 	}()
 	awaitListening(t, address)
 	frame := ProduceFrame("t", 0, 1, KeyedBatch(rand.New(rand.NewPCG(1, 1)), 3, 100))
-	p := &Paced{Address: address, Frames: [][]byte{frame}, Check: AnyAnswer, Connections: 3, Rate: 1000, WarmUp: 100 * time.Millisecond, Length: 300 * time.Millisecond}
+	p := &Paced{Address: address, Frames: [][]byte{frame}, Check: ProduceAnswer("t"), Connections: 3, Rate: 1000, WarmUp: 100 * time.Millisecond, Length: 300 * time.Millisecond}
 	l, err := p.Run()
 	if err != nil || len(l) != 300 || l.At(0.5) <= 0 || l.At(0.5) > l.At(1) {
 		t.Errorf("%d latencies, %v", len(l), err)
@@ -162,19 +158,12 @@ func TestAgainstEcho(t *testing.T) {
 	if l, err = p.Run(); err != nil || len(l) != 0 {
 		t.Errorf("a run that was stopped: %d, %v", len(l), err)
 	}
-	s := &Storm{Address: address, Connections: 3, InFlight: 4, Check: AnyAnswer, Frames: func(int) [][]byte { return [][]byte{frame} }}
+	s := &Storm{Address: address, Connections: 3, InFlight: 4, Check: ProduceAnswer("t"), Frames: func(int) [][]byte { return [][]byte{frame} }}
 	if _, err := s.Run(1000); err != nil {
 		t.Error(err)
 	}
-	if l, err = Timed(address, [][]byte{frame}, AnyAnswer, 50*time.Millisecond); err != nil || len(l) == 0 {
+	if l, err = Timed(address, [][]byte{frame}, ProduceAnswer("t"), 50*time.Millisecond); err != nil || len(l) == 0 {
 		t.Errorf("%d, %v", len(l), err)
-	}
-	r, err := NewRota(address, 20, 4, frame, AnyAnswer)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(r.Run(100), r.Close()); err != nil {
-		t.Error(err)
 	}
 }
 
@@ -221,38 +210,6 @@ func TestFollow(t *testing.T) {
 	p.Stop = stop
 	if _, err := p.Run(); err != nil {
 		t.Errorf("a run that was stopped: %v", err)
-	}
-}
-
-func TestAppends(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	if _, err := Appends(dir, 3, 50, 100); err != nil {
-		t.Fatal(err)
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("%d files are left, %v", len(left), err)
-	}
-}
-
-func TestDirtyBackground(t *testing.T) {
-	t.Parallel()
-	if bytes, err := DirtyBackground(); err != nil || bytes <= 0 {
-		t.Error(bytes, err)
-	}
-}
-
-func TestDurableCost(t *testing.T) {
-	t.Parallel()
-	if seconds, err := DurableCost(t.TempDir(), 4*durableBlockBytes); err != nil || seconds <= 0 {
-		t.Fatal(seconds, err)
-	}
-}
-
-func TestSynced(t *testing.T) {
-	t.Parallel()
-	if l, err := Synced(t.TempDir(), 20*time.Millisecond); err != nil || len(l) == 0 {
-		t.Errorf("%d, %v", len(l), err)
 	}
 }
 
@@ -319,83 +276,6 @@ func TestChildOutlivesThread(t *testing.T) {
 			t.Errorf("the child was ended: %v", p.Command.ProcessState)
 		case <-time.After(100 * time.Millisecond):
 			p.Kill()
-		}
-	}
-}
-
-// TestPolls: the raw loop of idle consumers holds each request for as long as was asked, at a common tick, and serves on
-// when some have gone.
-func TestPolls(t *testing.T) {
-	t.Parallel()
-	const wait = 320 * time.Millisecond
-	address, err := FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() { t.Errorf("the loop ended: %v", RunPolls(address, wait)) }() // it ends with the process
-	for range 2 {
-		var took [3]time.Duration
-		var wg sync.WaitGroup
-		for i := range took {
-			wg.Go(func() {
-				conn, err := net.Dial("tcp", address)
-				for deadline := time.Now().Add(Patience); err != nil && time.Now().Before(deadline); conn, err = net.Dial("tcp", address) {
-					time.Sleep(time.Millisecond) // it does not listen yet
-				}
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				defer conn.Close()
-				began := time.Now()
-				frame, _ := FetchFrame("idle", []int32{0}, 1<<20, 0)
-				if _, err := conn.Write(frame); err != nil {
-					t.Error(err)
-					return
-				}
-				if i == 2 {
-					return // it goes without an answer
-				}
-				if _, err := ReadAnswer(conn, make([]byte, 256)); err != nil {
-					t.Error(err)
-				}
-				took[i] = time.Since(began)
-			})
-		}
-		wg.Wait()
-		if took[0] < wait || took[1] < wait {
-			t.Errorf("held for %v", took)
-		}
-	}
-}
-
-// TestForgottenPoll: the number of a connection that has gone is going to be another's, which must not get its answer.
-func TestForgottenPoll(t *testing.T) {
-	t.Parallel()
-	gone, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	stays, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &pollServer{wait: time.Second, tick: time.Second / ticksOfAWait, begin: time.Now(), answer: make([]byte, 60)}
-	s.hold(gone[0], s.begin)
-	s.hold(stays[0], s.begin)
-	s.forget(gone[0])
-	for _, h := range s.held {
-		if slices.Contains(h.conns, gone[0]) {
-			t.Fatalf("%d is still to be answered: %v", gone[0], h.conns)
-		}
-	}
-	s.release(s.begin.Add(2 * time.Second))
-	if n, err := unix.Read(stays[1], make([]byte, 256)); n != len(s.answer) || err != nil {
-		t.Errorf("whoever stays has %d bytes of an answer: %v", n, err)
-	}
-	for _, fd := range []int{gone[1], stays[0], stays[1]} {
-		if err := unix.Close(fd); err != nil {
-			t.Error(err)
 		}
 	}
 }

@@ -73,64 +73,6 @@ func (s *Storm) one(conn net.Conn, frames [][]byte, requests int64) error {
 	return nil
 }
 
-// Rota keeps a fixed number of requests in flight, however many connections
-// they are spread over: hands take their connections in turn.
-type Rota struct {
-	hands [][]*Caller
-	frame []byte
-	check func([]byte) error
-}
-
-// NewRota opens the connections and deals them out to the hands.
-func NewRota(address string, connections, hands int, frame []byte, check func([]byte) error) (*Rota, error) {
-	r, open := &Rota{hands: make([][]*Caller, hands), frame: frame, check: check}, opener{address: address}
-	for i := range connections {
-		conn, err := open.dial()
-		if err != nil {
-			return nil, errors.Join(err, r.Close())
-		}
-		r.hands[i%hands] = append(r.hands[i%hands], &Caller{conn: conn, answer: make([]byte, 256)})
-	}
-	return r, nil
-}
-
-// Close ends all connections.
-func (r *Rota) Close() error {
-	var failures []error
-	for _, hand := range r.hands {
-		for _, c := range hand {
-			failures = append(failures, c.Close())
-		}
-	}
-	return errors.Join(failures...)
-}
-
-// Run sends so many requests.
-func (r *Rota) Run(requests int) error {
-	failures := make([]error, len(r.hands))
-	var wg sync.WaitGroup
-	for h, hand := range r.hands {
-		wg.Go(func() {
-			for i := range requests / len(r.hands) {
-				c := hand[i%len(hand)]
-				_, err := c.conn.Write(r.frame)
-				if err == nil {
-					c.answer, err = ReadAnswer(c.conn, c.answer)
-				}
-				if err == nil {
-					err = r.check(c.answer[4:])
-				}
-				if err != nil {
-					failures[h] = err
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	return errors.Join(failures...)
-}
-
 // Polls are consumers that wait for records that do not come: each sends a
 // Fetch of one partition again when it was answered.
 type Polls struct {

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 )
@@ -150,26 +148,4 @@ func Led(answer []byte, topic string, partitions int) bool {
 		}
 	}
 	return true
-}
-
-// AwaitNoBytes returns when partition 0 of the topic has no records in the log directory dir, and nothing of it that was renamed aside is left: a file loses its
-// name before its blocks are free, its directory afterwards.
-func AwaitNoBytes(dir, topic string) error {
-	for began := time.Now(); time.Since(began) < Patience; time.Sleep(50 * time.Millisecond) {
-		left := false
-		for _, pattern := range []string{"-0/*.log", "-0/*.deleted", "-0.*-delete"} { // in the order in which they become each other
-			names, err := filepath.Glob(filepath.Join(dir, topic+pattern))
-			if err != nil {
-				return err
-			}
-			left = left || slices.ContainsFunc(names, func(name string) bool {
-				info, err := os.Stat(name)
-				return err != nil || info.Size() > 0 || filepath.Ext(name) != ".log"
-			})
-		}
-		if !left {
-			return nil
-		}
-	}
-	return fmt.Errorf("the files of topic %s are there after %v", topic, Patience)
 }

@@ -10,6 +10,13 @@ import (
 	"testing"
 )
 
+// removedScenarios were in v0.6.0, but no user page named them.
+var removedScenarios = strings.Fields(`
+	acls admin append bytes cli commits connections doctor drain durable durable-acks fan-out groups
+	idle micro monitoring partitions profiling retention storm tls
+	cloud-backlog cloud-batches cloud-perf-tool cloud-saturated own-cluster own-steady
+	cluster-cpu cluster-rounds kubernetes-create kubernetes-produce`)
+
 // TestBenchmarkNamesStay asks each release for the names that ROWS takes in make bench and in
 // make bench-compare.
 func TestBenchmarkNamesStay(t *testing.T) {
@@ -22,6 +29,9 @@ func TestBenchmarkNamesStay(t *testing.T) {
 				names = append(names, scenarioGroups(t, released)...)
 			}
 			for _, name := range names {
+				if slices.Contains(removedScenarios, name) {
+					continue
+				}
 				out, err := exec.Command(binary, "bench", "--list", "--rows", name).CombinedOutput()
 				if err != nil || len(out) == 0 {
 					t.Errorf("ROWS=%s selects nothing (%v): %s", name, err, out)

@@ -19,7 +19,7 @@ var libraries = map[string]group{
 	"github.com/twmb/franz-go/pkg/sr":   union(drivers, dirs("internal/message/schema", "internal/tools")),
 	"github.com/twmb/franz-go":          kafkaClients,
 
-	"github.com/panjf2000/gnet":          dirs("netio", "bench"),
+	"github.com/panjf2000/gnet":          dirs("netio"),
 	"github.com/klauspost/compress":      dirs("codec/batch", "internal/archive"),
 	"github.com/pierrec/lz4":             dirs("codec/batch"),
 	"github.com/VictoriaMetrics/metrics": dirs("obs"),

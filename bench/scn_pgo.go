@@ -1,92 +1,15 @@
 package bench
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
-	"sync"
 	"time"
 
-	"kaas/bench/goals"
 	"kaas/bench/rig"
 )
-
-// microPackages are the packages whose Go benchmarks run, with a pattern.
-var microPackages = [][2]string{
-	{"./auth", "Authorize"}, {"./quota", "Charge"}, {"./internal/base/bufpool", "GetRelease"}, {"./broker", "Produce|Fetch|IdleSession|Wake"},
-	{"./logstore", "Append|Read"}, {"./group", "OffsetCommit|Heartbeat"}, {"./netio", "Echo$"}, {"./policy", "Check"}, {"./internal/server", "RequestEnded"},
-}
-
-const microLimit = 2 * time.Minute // of one package, most of it for the compiler
-
-// benchmarkLine is compiled when it is wanted, not at each start of the broker.
-var benchmarkLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(Benchmark\S+?)(?:-\d+)?\s+\d+\s+(.*)$`) })
-
-// micro runs Go benchmarks; it needs the repository and the Go tool.
-func micro(_ options, out io.Writer) (figures []figure, err error) {
-	const scenario = "micro"
-	if _, err := os.Stat("go.mod"); err != nil {
-		return nil, errors.New("the benchmarks of single packages need the repository: run it there")
-	}
-	for _, p := range microPackages {
-		var text bytes.Buffer
-		ctx, cancel := context.WithTimeout(context.Background(), microLimit)
-		command := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", p[1], "-benchmem", "-benchtime", "100ms", "-count", "3", p[0])
-		command.Stdout, command.Stderr = &text, &text
-		failure := command.Run()
-		cancel()
-		if failure != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w: %s", p[0], failure, goals.FirstLine(text.String())))
-			continue
-		}
-		figures = append(figures, parseBenchmarks(scenario, strings.TrimPrefix(p[0], "./"), text.String())...)
-	}
-	fmt.Fprintf(out, "%-24s %d rows of %d packages\n", scenario, len(figures), len(microPackages))
-	return figures, err
-}
-
-// parseBenchmarks reads what go test -bench prints: for each benchmark its
-// time and its allocations.
-func parseBenchmarks(scenario, side, text string) (figures []figure) {
-	type key struct{ name, unit string }
-	var order []key
-	values := map[key][]float64{}
-	for line := range strings.Lines(text) {
-		match := benchmarkLine().FindStringSubmatch(strings.TrimSpace(line))
-		if match == nil {
-			continue
-		}
-		fields := strings.Fields(match[2])
-		for i := 0; i+1 < len(fields); i += 2 {
-			value, err := strconv.ParseFloat(fields[i], 64)
-			if unit := fields[i+1]; err == nil && (unit == "ns/op" || unit == "allocs/op") {
-				k := key{match[1], unit}
-				if values[k] == nil {
-					order = append(order, k)
-				}
-				values[k] = append(values[k], value)
-			}
-		}
-	}
-	for _, k := range order {
-		f := newFigure(scenario, side, strings.TrimPrefix(k.name, "Benchmark"), k.unit, "", values[k])
-		figures = append(figures, f)
-	}
-	return figures
-}
-
-// stormLoad is the topic of the storms.
-func stormLoad() rig.Load {
-	return rig.Load{Topic: "storm", Partitions: stormPartitions, BatchBytes: 200, ValueBytes: 100}
-}
 
 // pgoStarts is the number of processes per build and round. Two processes of one binary differ by
 // a few percent, so the interval must be over processes and not only over runs.
