@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
 )
@@ -40,7 +41,7 @@ func TestRawLoop(t *testing.T) {
 	for _, how := range []string{rawSendfile, rawMapped, rawSync} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			s, err := startRaw(how)(options{DataParent: t.TempDir()}, rig.CostOfAByte(1))
+			s, err := startRaw(how)(options{DataParent: t.TempDir()}, driver.CostOfAByte(1))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -78,7 +79,7 @@ func TestRow(t *testing.T) {
 		failure("broken", errors.New("the disk is gone\nand more")),
 	})
 	for range 2 {
-		if _, err := r.save(filepath.Join(dir, "results"), r.Figures); err != nil {
+		if _, err := appendResults(filepath.Join(dir, "results"), r.Header, r.Figures); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,16 +92,16 @@ func TestRow(t *testing.T) {
 		t.Fatalf("two runs of two figures:\n%s", text)
 	}
 	var back struct {
-		header
-		figure
+		goals.Header
+		goals.Figure
 	}
 	if err := json.Unmarshal([]byte(lines[2]), &back); err != nil || back.Median != 25 || back.High != 100 || back.Verdict != goals.Missed || back.Target != "≤ 6" || back.Commit == "" || back.Host.Cores < 1 {
 		t.Errorf("%v in %s", err, lines[2])
 	}
-	if table := tableOf(r.Figures); !strings.Contains(table, "missed") || !strings.Contains(table, "FAILED: the disk is gone\n") {
+	if table := goals.TableOf(r.Figures); !strings.Contains(table, "missed") || !strings.Contains(table, "FAILED: the disk is gone\n") {
 		t.Error(table)
 	}
-	if v := verdicts(r.Figures); v != "0 targets met, 1 missed, 1 scenarios failed" {
+	if v := goals.Verdicts(r.Figures); v != "0 targets met, 1 missed, 1 scenarios failed" {
 		t.Error(v)
 	}
 }
@@ -294,7 +295,7 @@ func TestContestFigures(t *testing.T) {
 	t.Parallel()
 	sides := [2]*contender{{name: "kaas", process: &rig.Process{}}, {name: kafkaRival, process: &rig.Process{}}}
 	run := func(cpu time.Duration, took time.Duration) []bout {
-		return []bout{{Outcome: rig.Outcome{Bytes: 1e9, Produces: 1000, Fetches: 1000, Took: took}, cpu: cpu}}
+		return []bout{{Outcome: driver.Outcome{Bytes: 1e9, Produces: 1000, Fetches: 1000, Took: took}, cpu: cpu}}
 	}
 	for _, c := range contests() {
 		figures := contestFigures(c, sides, [2][]bout{run(time.Second, time.Second), run(5*time.Second, 11*time.Second)})

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/bench/driver"
 	"kaas/bench/generator"
 	"kaas/bench/rig"
 )
@@ -22,7 +23,7 @@ func enter(c contest, topic string, side *contender) error {
 	}
 	l := c.load
 	l.Topic = topic
-	side.driver, side.storm = rig.NewDriver(l, side.address), nil
+	side.driver, side.storm = driver.NewDriver(l, side.address), nil
 	if c.tls {
 		side.driver.TLS = side.tls
 	}
@@ -31,7 +32,7 @@ func enter(c contest, topic string, side *contender) error {
 	}
 	if !side.refused && !c.defaults {
 		err := side.driver.CreateTopic([][2]string{{"flush.messages", flush}})
-		if err == nil || !side.foreign || !errors.Is(err, rig.ErrInvalidConfig) {
+		if err == nil || !side.foreign || !errors.Is(err, driver.ErrInvalidConfig) {
 			return naming(side.name, err)
 		}
 		side.refused = true // not every broker knows it: the rows say so
@@ -48,7 +49,7 @@ func naming(side string, err error) error {
 
 // bout is one measured run of one side.
 type bout struct {
-	rig.Outcome
+	driver.Outcome
 	cpu       time.Duration // without that of compilers
 	compilers time.Duration // of a Java machine
 	own       time.Duration // of the load itself, which shares the machine with both sides
@@ -184,7 +185,7 @@ func writeBacklog(bytes int64, c contest, side *contender) (kept rig.Kept, err e
 	if err := side.memory.Warm(2 * bytes); err != nil {
 		return kept, err
 	}
-	if kept, err = side.driver.Backlog(bytes, side.dir); err == nil {
+	if kept, err = rig.KeepBacklog(side.driver, bytes, side.dir); err == nil {
 		c.rereads = 0
 		_, err = fight(bytes, c, side)
 	}
@@ -236,7 +237,7 @@ func hold(o compareOptions, c contest, sides [2]*contender, out io.Writer) ([]fi
 	}
 	figures := contestFigures(c, sides, r.bouts)
 	for i := range figures {
-		figures[i] = figures[i].noting(r.warmUp.Note).noting(r.caveat)
+		figures[i] = figures[i].WithNote(r.warmUp.Note).WithNote(r.caveat)
 	}
 	return append(figures, r.warmUp), nil
 }
@@ -316,7 +317,7 @@ func fight(bytes int64, c contest, side *contender) (b bout, err error) {
 	}
 	d := side.driver
 	if c.drain && !d.Written() { // of a warm-up or a profile
-		kept, err := d.Backlog(bytes, "")
+		kept, err := rig.KeepBacklog(d, bytes, "")
 		if err := errors.Join(err, kept.Release()); err != nil {
 			return b, err
 		}
@@ -339,7 +340,7 @@ func fight(bytes int64, c contest, side *contender) (b bout, err error) {
 	return b, err
 }
 
-func reread(d *rig.Driver, times int) (sum rig.Outcome, err error) {
+func reread(d *driver.Driver, times int) (sum driver.Outcome, err error) {
 	for range times {
 		moved, err := d.Reread()
 		if err != nil {

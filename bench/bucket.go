@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 	"kaas/internal/base/parallel"
 	"kaas/internal/testkit/s3env"
 )
@@ -70,7 +70,7 @@ func tieringSettings(prefix string) []string {
 func (b bucket) parallel(connections, requests int, request func(i int) (*http.Request, error)) (float64, error) {
 	transport := &http.Transport{MaxIdleConnsPerHost: connections}
 	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport, Timeout: rig.Patience}
+	client := &http.Client{Transport: transport, Timeout: driver.Patience}
 	before, began := b.Counts(), time.Now()
 	failures := parallel.Map(connections, connections, func(c int) error {
 		for i := c; i < requests; i += connections {
@@ -103,7 +103,7 @@ func send(client *http.Client, r *http.Request) error {
 
 // awaitEviction returns when no partition of a topic has records on the volume.
 func awaitEviction(o options, address, topic string, partitions int) (err error) {
-	caller, err := rig.Dial(address)
+	caller, err := driver.Dial(address)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func awaitEviction(o options, address, topic string, partitions int) (err error)
 	return o.ctx.Err()
 }
 
-func sumOfOffsets(caller *rig.Caller, topic string, partitions int, timestamp int64) (sum int64, err error) {
+func sumOfOffsets(caller *driver.Caller, topic string, partitions int, timestamp int64) (sum int64, err error) {
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.Version, request.Topics = 8, []kmsg.ListOffsetsRequestTopic{{Topic: topic}}
 	for i := range int32(partitions) {

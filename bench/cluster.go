@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 // clusterSize is the number of brokers in the cluster scenario.
@@ -17,7 +17,7 @@ const clusterSize = 3
 
 // brokerSet is brokers on one directory, indexed by node id.
 type brokerSet struct {
-	*rig.Router
+	*driver.Router
 	brokers   []*subject
 	operator  *subject // nil for standalone brokers
 	volume    string
@@ -58,7 +58,7 @@ func withBrokers(o options, k *controlPlane, use func(*brokerSet) error) (err er
 			return err
 		}
 	}
-	if s.Router, err = rig.NewRouter(s.addresses()); err != nil {
+	if s.Router, err = driver.NewRouter(s.addresses()); err != nil {
 		return err
 	}
 	return use(s)

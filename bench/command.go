@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kaas/bench/driver"
 	"kaas/bench/generator"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
-	"kaas/internal/tools/benchcmd"
 )
 
 // options are what a run can be told.
@@ -98,7 +98,7 @@ func Command() *cobra.Command {
 	var list bool
 	command := &cobra.Command{
 		Use:   "bench",
-		Short: benchcmd.Short,
+		Short: generator.BenchSummary,
 		Long:  benchHelp,
 		Example: `  # The headline table for this binary's broker; results go to bench/results
   kaas bench
@@ -130,7 +130,7 @@ func Command() *cobra.Command {
 	if err != nil {
 		self = os.Args[0]
 	}
-	self = cmp.Or(os.Getenv(benchcmd.BrokerVariable), self)
+	self = cmp.Or(os.Getenv(generator.BrokerVariable), self)
 	flags := command.Flags()
 	flags.StringVar(&o.Broker, "broker", self, "kaas binary to measure; it is started with the broker command and overrides")
 	flags.StringVar(&o.DataParent, "data", os.TempDir(), "directory for temporary data directories")
@@ -150,7 +150,7 @@ func Command() *cobra.Command {
 	flags.IntVar(&o.Starts, "starts", 15, "number of broker starts to measure")
 	flags.IntVar(&o.Topics, "kubernetes-topics", 10_000, "topics in kubernetes-operator and cluster-topics; kubernetes-apply uses a tenth of them, and cluster-failover a fifth as partitions of each broker")
 	o.Volume.addFlags(command)
-	command.AddCommand(generator.Command(), syncLoopCommand(), benchcmd.Frames(), rawCommand(), compareCommand(self), goals.Command(), profileCommand(self), checkCommand(self), baselineCommand(self))
+	command.AddCommand(generator.Command(), syncLoopCommand(), generator.FramesCommand(), rawCommand(), compareCommand(self), goals.Command(), profileCommand(self), checkCommand(self), baselineCommand(self))
 	return command
 }
 
@@ -242,7 +242,7 @@ func rawCommand() *cobra.Command {
 			}
 			switch how := arguments[3]; how {
 			case rawSendfile, rawMapped, rawSync:
-				return rig.RunRaw(arguments[0], arguments[1], partitions, how == rawMapped, how == rawSync)
+				return driver.RunRaw(arguments[0], arguments[1], partitions, how == rawMapped, how == rawSync)
 			default:
 				return fmt.Errorf("%q is not a mode of the raw loop", how)
 			}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
 )
@@ -76,15 +77,15 @@ func runCompare(ctx context.Context, o compareOptions, out io.Writer) (err error
 			break // what it has is of a part of it
 		}
 		if shown := ratiosAndFailures(figures); len(shown) > 0 {
-			fmt.Fprint(out, tableOf(shown))
+			fmt.Fprint(out, goals.TableOf(shown))
 		}
 		r.Figures = append(r.Figures, figures...)
 		// At once: a run that is ended early leaves what it has.
-		if path, err = r.save(o.Results, figures); err != nil {
+		if path, err = appendResults(o.Results, r.Header, figures); err != nil {
 			return fmt.Errorf("save the rows: %w", err)
 		}
 	}
-	fmt.Fprintf(out, "=== %s\n%s\n%s\n%s=== %s, %.0f s in all\n", r.about(), tableOf(r.Figures), goals.NotesOf(plain(r.Figures)), tableOf(ratiosAndFailures(r.Figures)), verdicts(r.Figures), time.Since(begin).Seconds())
+	fmt.Fprintf(out, "=== %s\n%s\n%s\n%s=== %s, %.0f s in all\n", r.about(), goals.TableOf(r.Figures), goals.NotesOf(r.Figures), goals.TableOf(ratiosAndFailures(r.Figures)), goals.Verdicts(r.Figures), time.Since(begin).Seconds())
 	if path != "" {
 		fmt.Fprintf(out, "%d rows were added to %s\n", len(r.Figures), path)
 	}
@@ -138,7 +139,7 @@ func (o compareOptions) startSides(out io.Writer) (sides [2]*contender, err erro
 }
 
 func (o compareOptions) startOurs() (*contender, error) {
-	ours, err := startBroker(o.options, rig.CostOfAByte(1), append([]string{deleteAtOnce}, o.settings...)...)
+	ours, err := startBroker(o.options, driver.CostOfAByte(1), append([]string{deleteAtOnce}, o.settings...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -232,15 +233,15 @@ func (o compareOptions) parts(sides [2]*contender, out io.Writer) (parts []part)
 // time is not known.
 type contender struct {
 	name, address string
-	tls           *rig.TLSListener // where the contests with tls connect
-	mu            sync.Mutex       // process is written with it, and read with it by kill: all else is of the run's goroutine
+	tls           *driver.TLSListener // where the contests with tls connect
+	mu            sync.Mutex          // process is written with it, and read with it by kill: all else is of the run's goroutine
 	process       *rig.Process
 	dir           string        // to be removed
 	command       []string      // that starts it; none when it is foreign
 	foreign       bool          // the process is not ours to end
 	ready         time.Duration // exec to the first connection, when it was started here
-	driver        *rig.Driver
-	storm         *rig.Storm
+	driver        *driver.Driver
+	storm         *driver.Storm
 	refused       bool // it takes no topic with flush.messages
 	memory        *rig.Memory
 }
@@ -372,11 +373,11 @@ func atRest(sides [2]*contender, out io.Writer) (figures []figure, err error) {
 		if err != nil {
 			return figures, err
 		}
-		d := rig.NewDriver(rig.Load{Topic: topic, Partitions: partitions, BatchBytes: 200, ValueBytes: 100}, side.address)
+		d := driver.NewDriver(driver.Load{Topic: topic, Partitions: partitions, BatchBytes: 200, ValueBytes: 100}, side.address)
 		if err := d.CreateTopic(nil); err != nil {
 			return figures, fmt.Errorf("%s: %w", side.name, err)
 		}
-		polls, err := rig.StartPolls(side.address, topic, partitions, consumers, waitMs)
+		polls, err := driver.StartPolls(side.address, topic, partitions, consumers, waitMs)
 		if err != nil {
 			return figures, fmt.Errorf("%s: %w", side.name, err)
 		}
@@ -465,7 +466,7 @@ func contestFigures(c contest, sides [2]*contender, bouts [2][]bout) (figures []
 		}
 		if len(ratios) > 0 {
 			low, high := bootstrap(ratios, 0.95)
-			figures = append(figures, newFigure(c.name, "kaas", name+", ratio to "+sides[1].name, "1", note, ratios).noting(fmt.Sprintf("%s: 95 %% of resampled medians in %.3f to %.3f", name, low, high)))
+			figures = append(figures, newFigure(c.name, "kaas", name+", ratio to "+sides[1].name, "1", note, ratios).WithNote(fmt.Sprintf("%s: 95 %% of resampled medians in %.3f to %.3f", name, low, high)))
 		}
 	}
 	rate, perGB, perCPU := bout.rate, bout.cpuPerGB, bout.requestsPerCPU
@@ -500,11 +501,11 @@ func contestFigures(c contest, sides [2]*contender, bouts [2][]bout) (figures []
 
 // latencies runs the open loop at a fixed rate against both sides in turn.
 func latencies(o compareOptions, scenario string, sides [2]*contender, durable bool, out io.Writer) (figures []figure, err error) {
-	acks, c := int16(1), contest{durable: durable, load: rig.Load{Partitions: 1, BatchBytes: 1100, ValueBytes: 900}}
+	acks, c := int16(1), contest{durable: durable, load: driver.Load{Partitions: 1, BatchBytes: 1100, ValueBytes: 900}}
 	if durable {
 		acks = -1
 	}
-	var paced [2]*rig.Paced
+	var paced [2]*driver.Paced
 	for i, side := range sides {
 		topic := fmt.Sprintf("latency-%d", time.Now().UnixNano())
 		if err := enter(c, topic, side); err != nil {
@@ -512,7 +513,7 @@ func latencies(o compareOptions, scenario string, sides [2]*contender, durable b
 		}
 		made := side.driver
 		defer func() { err = errors.Join(err, made.DeleteTopic()) }()
-		paced[i] = &rig.Paced{Address: side.address, Frames: smallFrames(topic, 1, acks, 1100), Check: rig.ProduceAnswer(topic), Connections: 1, Rate: o.Rate, WarmUp: 2 * time.Second, Length: o.Length, Follow: topic}
+		paced[i] = &driver.Paced{Address: side.address, Frames: smallFrames(topic, 1, acks, 1100), Check: driver.ProduceAnswer(topic), Connections: 1, Rate: o.Rate, WarmUp: 2 * time.Second, Length: o.Length, Follow: topic}
 	}
 	warmUp, err := o.warmFor(scenario, sides[1], out, func() (time.Duration, time.Duration, error) {
 		return sides[1].process.Compiling(func() error { _, err := paced[1].Run(); return err })
@@ -539,14 +540,14 @@ func latencies(o compareOptions, scenario string, sides [2]*contender, durable b
 	stable := c.stable(sides[1].refused)
 	for i, side := range sides {
 		for _, f := range append(found[i].figures(scenario, side.name, "ack"), delivered[i].figures(scenario, side.name, "read at the tail")...) {
-			figures = append(figures, f.noting(stable))
+			figures = append(figures, f.WithNote(stable))
 		}
 	}
 	for _, f := range []figure{
 		newFigure(scenario, "kaas", "ack p99, ratio to "+sides[1].name, "1", stable, ratios(found[0].p99, found[1].p99)),
 		newFigure(scenario, "kaas", "read at the tail, p99, ratio to "+sides[1].name, "1", stable, ratios(delivered[0].p99, delivered[1].p99)),
 	} {
-		figures = append(figures, f.noting(warmUp.Note))
+		figures = append(figures, f.WithNote(warmUp.Note))
 	}
 	return figures, nil
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 // contest is one load that both sides run, in turn.
@@ -18,7 +18,7 @@ type contest struct {
 	tls      bool
 	storm    bool // small keyed requests; load says only the topic
 	bytes    float64
-	load     rig.Load
+	load     driver.Load
 	seconds  int // that it takes by default beside Apache Kafka, on two processors
 }
 
@@ -77,38 +77,38 @@ func checkRows(words string, names []string) error {
 
 // contests are the rows; the shares are of --megabytes.
 func contests() []contest {
-	single := rig.Load{Partitions: 100, Producers: 100, Consumers: 4, InFlight: 5, Acks: 1, BatchBytes: 200, ValueBytes: 100, MaxPartitionBytes: 1 << 20}
+	single := driver.Load{Partitions: 100, Producers: 100, Consumers: 4, InFlight: 5, Acks: 1, BatchBytes: 200, ValueBytes: 100, MaxPartitionBytes: 1 << 20}
 	durable100 := single
 	durable100.Acks, durable100.BatchBytes, durable100.ValueBytes = -1, 16<<10, 1<<10
 	durableSmall, durableLarge := durable100, durable100
 	durableSmall.BatchBytes, durableLarge.BatchBytes = 4<<10, 64<<10
-	wide := rig.CostOfAByte(1)
+	wide := driver.CostOfAByte(1)
 	wide.Partitions = 100
-	large := rig.CostOfAByte(1)
+	large := driver.CostOfAByte(1)
 	large.BatchBytes = 1_000_000
-	middle := rig.CostOfAByte(1)
+	middle := driver.CostOfAByte(1)
 	middle.BatchBytes = 256 << 10
-	only := rig.CostOfAByte(1)
+	only := driver.CostOfAByte(1)
 	only.Consumers = 0
-	backlog := rig.CostOfAByte(1)
+	backlog := driver.CostOfAByte(1)
 	backlog.Consumers, backlog.MaxBytes = 2, 1<<20
 	wideBacklog := backlog
 	wideBacklog.Partitions, wideBacklog.MaxBytes = 1000, 50<<20 // the Java consumer's fetch.max.bytes
-	lz4, zstd := rig.CostOfAByte(1), rig.CostOfAByte(1)
+	lz4, zstd := driver.CostOfAByte(1), driver.CostOfAByte(1)
 	lz4.Codec, zstd.Codec = "lz4", "zstd"
-	eight := rig.CostOfAByte(1)
+	eight := driver.CostOfAByte(1)
 	eight.FanOut, eight.Consumers = 8, 1
 	small := stormLoad()
 	small.Producers = 200
 	return []contest{
-		{name: "produce and follow, 64 KB batches, 16 partitions", bytes: 1, seconds: 60, load: rig.CostOfAByte(1)},
+		{name: "produce and follow, 64 KB batches, 16 partitions", bytes: 1, seconds: 60, load: driver.CostOfAByte(1)},
 		{name: "produce and follow, 256 KB batches, 16 partitions", bytes: 1, seconds: 30, load: middle},
 		{name: "produce only, 64 KB batches, 16 partitions", bytes: 1, seconds: 33, load: only},
 		{name: "produce and follow, 1 MB batches, 16 partitions", bytes: 1, seconds: 28, load: large},
 		{name: "produce and follow, 64 KB batches, 100 partitions", bytes: 1, seconds: 42, load: wide},
 		{name: "produce and follow, lz4, GB of compressed bytes", bytes: 0.4, seconds: 32, load: lz4},
 		{name: "produce and follow, zstd, GB of compressed bytes", bytes: 0.4, seconds: 41, load: zstd},
-		{name: "produce and follow, 64 KB batches, 16 partitions, acks=all", durable: true, bytes: 0.4, seconds: 45, load: rig.CostOfAByte(-1)},
+		{name: "produce and follow, 64 KB batches, 16 partitions, acks=all", durable: true, bytes: 0.4, seconds: 45, load: driver.CostOfAByte(-1)},
 		{name: "16 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.6, seconds: 115, load: durable100},
 		{name: "4 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 0.15, seconds: 119, load: durableSmall},
 		{name: "64 KB batches, 100 partitions and connections, acks=all", durable: true, bytes: 1, seconds: 80, load: durableLarge},

@@ -7,8 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"kaas/bench/internal/cputrace"
 )
 
 // The stages among which the broker's CPU time is divided.
@@ -49,7 +47,7 @@ func hasFunction(stack []string, parts ...string) bool {
 }
 
 // sharesOf leaves out the samples of the measurement itself.
-func sharesOf(samples []cputrace.Sample) (cpuShares, error) {
+func sharesOf(samples []cpuSample) (cpuShares, error) {
 	byGoroutine := map[uint64][][]string{}
 	total := 0
 	for _, s := range samples {

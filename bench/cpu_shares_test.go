@@ -4,16 +4,14 @@ import (
 	"maps"
 	"slices"
 	"testing"
-
-	"kaas/bench/internal/cputrace"
 )
 
 func TestSharesOfGoroutines(t *testing.T) {
 	t.Parallel()
 	const round, writer = "kaas/logstore/groupcommit.(*Committer).run", "kaas/internal/storage/tail.(*Writer).run"
-	var samples []cputrace.Sample
+	var samples []cpuSample
 	add := func(count int, goroutine uint64, stack ...string) {
-		samples = append(samples, slices.Repeat([]cputrace.Sample{{Goroutine: goroutine, Stack: stack}}, count)...)
+		samples = append(samples, slices.Repeat([]cpuSample{{Goroutine: goroutine, Stack: stack}}, count)...)
 	}
 	add(38, 1, "kaas/netio.(*loop).event", "github.com/panjf2000/gnet/v2.(*eventloop).run")
 	add(2, 1, "runtime.morestack")

@@ -1,20 +1,15 @@
-// Package bench is the benchmarks of kaas: the scenarios that say where it
-// stands against the limits of this machine and against a rival, and the guard
-// that no change makes it slower unnoticed.
+// Package bench has the benchmark scenarios (scn_*.go), the comparison with another broker, the
+// profile for builds, and the regression guard (guard*.go). cmd/kaas-bench mounts Command as
+// `kaas bench`. It measures a kaas binary from outside, and shares no broker code.
 //
-// What it is: scenarios over the loads and loops of bench/rig, each run in
-// turn with what it is compared with (A B B A), their rows
-// in bench/results, the headline (kaas and Kafka with their defaults),
-// the comparison with another broker, the profile for builds,
-// and the regression guard.
+// Its packages are:
 //
-// What it is not: a part of the broker. It imports no room of the tower and
-// none imports it; cmd/kaas-bench mounts Command as `kaas bench`. Driving and
-// reading processes is bench/rig's; bench/generator is the load generator.
+//   - driver, which sends prepared requests;
+//   - generator, which has the two commands that kaas itself runs, bench load and bench frames;
+//   - rig, which runs and measures processes;
+//   - goals, which has the format of the results, their targets and their tables.
 //
-// Goroutines: a scenario may run one load beside another and waits for it; what
-// takes too long, and what a signal interrupts, has its child processes killed
-// by a context's goroutine (within). They belong to the scenario that started
-// them. Locks: children.mu and contender.mu, never held together or while
-// calling out.
+// A scenario may run one load beside another, and waits for it. When it takes too long or a signal
+// interrupts it, a context's goroutine kills its child processes; see within. The locks children.mu
+// and contender.mu are never held together or while calling out.
 package bench

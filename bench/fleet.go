@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 	"kaas/internal/base/parallel"
 )
@@ -15,12 +16,12 @@ type fleet struct {
 	processes []*rig.Process // by node id, as addresses
 	addresses []string
 	create    func(node int, topic string, partitions int) error
-	drivers   [clusterSize]*rig.Driver
+	drivers   [clusterSize]*driver.Driver
 }
 
 // fleetLoad is the load on each of a fleet's topics.
-func fleetLoad(consumers int) rig.Load {
-	l := rig.CostOfAByte(-1)
+func fleetLoad(consumers int) driver.Load {
+	l := driver.CostOfAByte(-1)
 	l.Partitions, l.Producers, l.Consumers = 6, 2, consumers
 	return l
 }
@@ -34,14 +35,14 @@ func (s *brokerSet) fleet() *fleet {
 }
 
 // createTopics prepares the load on new topics.
-func (f *fleet) createTopics(l rig.Load) error {
+func (f *fleet) createTopics(l driver.Load) error {
 	for i := range f.drivers {
 		node := i % len(f.addresses)
 		l.Topic = newTopicName(fmt.Sprint("bench", i))
 		if err := f.create(node, l.Topic, l.Partitions); err != nil {
 			return naming(f.name, err)
 		}
-		f.drivers[i] = rig.NewDriver(l, f.addresses[node])
+		f.drivers[i] = driver.NewDriver(l, f.addresses[node])
 	}
 	return nil
 }
@@ -55,20 +56,20 @@ func (f *fleet) deleteTopics() (err error) {
 
 // run moves about the given number of bytes through all topics together.
 func (f *fleet) run(bytes int64) (bout, error) {
-	return f.onEach(func(d *rig.Driver) (rig.Outcome, error) { return d.Run(bytes / clusterSize) })
+	return f.onEach(func(d *driver.Driver) (driver.Outcome, error) { return d.Run(bytes / clusterSize) })
 }
 
-func (f *fleet) onEach(work func(*rig.Driver) (rig.Outcome, error)) (b bout, err error) {
+func (f *fleet) onEach(work func(*driver.Driver) (driver.Outcome, error)) (b bout, err error) {
 	b.compilers, b.cpu, err = cpuOfAll(f.processes, func() (err error) {
-		b.Outcome, err = inParallel(func(i int) (rig.Outcome, error) { return work(f.drivers[i]) })
+		b.Outcome, err = inParallel(func(i int) (driver.Outcome, error) { return work(f.drivers[i]) })
 		return err
 	})
 	return b, naming(f.name, err)
 }
 
 // inParallel runs work once for each node, and adds up what was moved.
-func inParallel(work func(node int) (rig.Outcome, error)) (sum rig.Outcome, err error) {
-	var outcomes [clusterSize]rig.Outcome
+func inParallel(work func(node int) (driver.Outcome, error)) (sum driver.Outcome, err error) {
+	var outcomes [clusterSize]driver.Outcome
 	began := time.Now()
 	failures := parallel.Map(clusterSize, clusterSize, func(i int) (err error) {
 		outcomes[i], err = work(i)
@@ -94,7 +95,7 @@ func cpuOfAll(processes []*rig.Process, work func() error) (compilers, other tim
 }
 
 // warmKafka repeats a load on new topics until the JIT compilers have settled, for at most limit.
-func (f *fleet) warmKafka(scenario string, l rig.Load, bytes int64, limit time.Duration) (figure, error) {
+func (f *fleet) warmKafka(scenario string, l driver.Load, bytes int64, limit time.Duration) (figure, error) {
 	began := time.Now()
 	warm, err := rig.WarmUp(limit, func() (time.Duration, time.Duration, error) {
 		if err := f.createTopics(l); err != nil {

@@ -8,7 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"kaas/bench/baseline"
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
@@ -55,14 +55,14 @@ var pacedLoads = []paced{
 	{"small, durable", -1, "1", 200, 100},
 }
 
-func (p paced) connect(s *subject, number int) (*rig.PingPong, error) {
-	return rig.NewPingPong(s.address, fmt.Sprintf("paced-%d", number), p.acks, p.batchBytes, p.valueBytes, [][2]string{{"flush.messages", p.flush}})
+func (p paced) connect(s *subject, number int) (*driver.PingPong, error) {
+	return driver.NewPingPong(s.address, fmt.Sprintf("paced-%d", number), p.acks, p.batchBytes, p.valueBytes, [][2]string{{"flush.messages", p.flush}})
 }
 
 // withPaced starts a broker and hands over the connection of each paced load,
 // warmed up.
-func withPaced(o guardOptions, use func(s *subject, p paced, c *rig.PingPong) error) (err error) {
-	s, err := startBroker(o.options, rig.CostOfAByte(1))
+func withPaced(o guardOptions, use func(s *subject, p paced, c *driver.PingPong) error) (err error) {
+	s, err := startBroker(o.options, driver.CostOfAByte(1))
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func withPaced(o guardOptions, use func(s *subject, p paced, c *rig.PingPong) er
 // Timers and a collection that empties a pool cost some, whatever the number
 // of requests: the bound lies far below one object a request.
 func allocationGate(o guardOptions) (rows []guardRow, err error) {
-	err = withPaced(o, func(s *subject, p paced, c *rig.PingPong) error {
+	err = withPaced(o, func(s *subject, p paced, c *driver.PingPong) error {
 		times, most := 5_000, 0.1
 		if p.acks == -1 {
 			times, most = 1_000, 0.5 // each waits for the disk, and timers fire meanwhile
@@ -147,26 +147,26 @@ func allocatedBy(s *subject, work func() error) (int64, error) {
 // syscallGate counts system calls: exactly for one request at a time, and for
 // a gigabyte in flight, where the count depends on how the requests meet.
 func syscallGate(o guardOptions) (rows []guardRow, err error) {
-	err = withPaced(o, func(s *subject, p paced, c *rig.PingPong) error {
+	err = withPaced(o, func(s *subject, p paced, c *driver.PingPong) error {
 		const times = 1_000
 		calls, err := p.traced(s, func() error { return c.Produce(times) })
 		if err != nil {
 			return err
 		}
-		rows = append(rows, baseline.RequestRows("produce, "+p.name, calls, times)...)
+		rows = append(rows, callsPerRequest("produce, "+p.name, calls, times)...)
 		if err := c.Fetch(times); err != nil { // what is left: the next ones are fetched while they are young
 			return err
 		}
 		if calls, err = p.traced(s, func() error { return bothInParts(c, times) }); err != nil {
 			return err
 		}
-		rows = append(rows, baseline.RequestRows("produce and fetch, "+p.name, calls, times)...)
+		rows = append(rows, callsPerRequest("produce and fetch, "+p.name, calls, times)...)
 		return nil
 	})
 	if err != nil {
 		return rows, err
 	}
-	l := rig.CostOfAByte(1)
+	l := driver.CostOfAByte(1)
 	s, err := startKaas(neverFlush)(o.options, l)
 	if err != nil {
 		return rows, err
@@ -175,20 +175,20 @@ func syscallGate(o guardOptions) (rows []guardRow, err error) {
 	if _, err = s.driver.Run(warmUpBytes); err != nil {
 		return rows, err
 	}
-	moved := rig.Outcome{}
+	moved := driver.Outcome{}
 	calls, err := s.Traced(s.dir, func() (err error) { moved, err = s.driver.Run(200_000_000); return err })
 	if err != nil {
 		return rows, err
 	}
-	return append(rows, baseline.VolumeRows("produce and follow, 64 KB batches, 16 partitions", calls, float64(moved.Bytes)/1e9)...), nil
+	return append(rows, callsPerGB("produce and follow, 64 KB batches, 16 partitions", calls, float64(moved.Bytes)/1e9)...), nil
 }
 
 // traced counts the system calls of the broker while work runs. How often it asks whether the volume is frozen depends on the
 // time between requests, and a commit wakes a loop only if that is not asleep yet: those calls are told apart by its own counts.
 func (p paced) traced(s *subject, work func() error) (map[string]int64, error) {
-	apart := map[string][]string{baseline.WindowAsks: {"pwrite64"}}
+	apart := map[string][]string{windowAsksMetric: {"pwrite64"}}
 	if p.acks == -1 {
-		apart[baseline.Wakes] = []string{"write", "read"}
+		apart[wakesMetric] = []string{"write", "read"}
 	}
 	before := map[string]int64{}
 	for metric := range apart {
@@ -216,7 +216,7 @@ func (p paced) traced(s *subject, work func() error) (map[string]int64, error) {
 
 // bothInParts produces and fetches so many in turn, some at a time: a fetch asks the system whether pages are in memory when they were
 // written half a minute ago, so on a slow machine it would depend on the time when all were produced first.
-func bothInParts(c *rig.PingPong, times int) error {
+func bothInParts(c *driver.PingPong, times int) error {
 	const part = 20
 	for range times / part {
 		if err := errors.Join(c.Produce(part), c.Fetch(part)); err != nil {
@@ -280,7 +280,7 @@ func cpuPerGB(o options, sd side) (seconds float64, err error) {
 	if err := o.memory.Warm(o.Bytes + warmUpBytes + 256<<20); err != nil {
 		return 0, err
 	}
-	s, err := sd.start(o, rig.CostOfAByte(sd.acks))
+	s, err := sd.start(o, driver.CostOfAByte(sd.acks))
 	if err != nil {
 		return 0, err
 	}
@@ -288,7 +288,7 @@ func cpuPerGB(o options, sd side) (seconds float64, err error) {
 	if _, err := s.driver.Run(warmUpBytes); err != nil {
 		return 0, s.explain(err)
 	}
-	var moved rig.Outcome
+	var moved driver.Outcome
 	seconds, err = cpuOf(s, func() (err error) {
 		moved, err = s.driver.Run(o.Bytes)
 		return err

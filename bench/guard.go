@@ -9,17 +9,12 @@ import (
 	"regexp"
 	"strings"
 	"time"
-
-	"kaas/bench/baseline"
 )
 
 // The regression guard has two kinds of rows. Counts hardly depend on other work on the machine,
 // so each is measured once and has a fixed tolerance. Timed rows come from pairs of runs; see
 // guard_loads.go. guard_base.go compares both kinds with another build. This file measures the
 // counts, and compares them with a file that was written on the same machine.
-
-// guardRow is one measured row, and one line of the baselines.
-type guardRow = baseline.Row
 
 // guardOptions are what a run of the guard can be told.
 type guardOptions struct {
@@ -107,7 +102,7 @@ func checkAll(ctx context.Context, o guardOptions, out io.Writer) error {
 	if o.Base != "" {
 		return checkAgainstBase(ctx, o, out)
 	}
-	base, err := baseline.Read(o.Baseline)
+	base, err := readBaseline(o.Baseline)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w; run make bench-check, name a binary with --base, "+
 			"or write that file with kaas bench baseline", err)
@@ -124,7 +119,7 @@ func checkAll(ctx context.Context, o guardOptions, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(out, "now: "+r.about())
-	if worse := baseline.Table(out, baseline.Judge(rows, base)); len(worse) > 0 {
+	if worse := writeCountTable(out, judgeCounts(rows, base)); len(worse) > 0 {
 		return fmt.Errorf("%d rows are worse at %s than their baseline:\n  %s\nif that is meant: kaas bench baseline --reason '…'", len(worse), r.Commit, strings.Join(worse, "\n  "))
 	}
 	fmt.Fprintln(out, "no row is worse than its baseline")
@@ -156,12 +151,12 @@ func saveBaseline(ctx context.Context, o guardOptions, out io.Writer) error {
 			rows[i].Value = rows[i].Typical
 		}
 	}
-	old, err := baseline.Read(o.Baseline)
+	old, err := readBaseline(o.Baseline)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	baseline.Table(out, baseline.Judge(rows, old))
-	if err := baseline.Write(o.Baseline, rows); err != nil {
+	writeCountTable(out, judgeCounts(rows, old))
+	if err := writeBaseline(o.Baseline, rows); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%d rows were written to %s\n", len(rows), o.Baseline)

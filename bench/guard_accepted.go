@@ -7,9 +7,6 @@ import (
 	"io"
 	"os"
 	"slices"
-
-	"kaas/bench/baseline"
-	"kaas/bench/internal/paired"
 )
 
 // acceptedRows are regressions that are meant. The value of each is its increase over the base:
@@ -19,7 +16,7 @@ type acceptedRows []guardRow
 
 // readAccepted returns the regressions that were accepted against this base.
 func readAccepted(o guardOptions) (acceptedRows, error) {
-	rows, err := baseline.Read(o.Accepted)
+	rows, err := readBaseline(o.Accepted)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w; correct or remove that file of accepted regressions", err)
 	}
@@ -38,7 +35,7 @@ func (a acceptedRows) increase(name string) float64 {
 // regressions returns the rows that are above their limits. That includes unclear ones, which
 // another run may find worse.
 func (r guardResult) regressions() (rows acceptedRows, err error) {
-	for i, verdict := range baseline.Judge(r.counts, r.baseCounts) {
+	for i, verdict := range judgeCounts(r.counts, r.baseCounts) {
 		now := r.counts[i]
 		if now.Most > 0 && now.Value > now.Most {
 			return nil, fmt.Errorf("a ceiling cannot be raised this way: %s", verdict.Why())
@@ -48,7 +45,7 @@ func (r guardResult) regressions() (rows acceptedRows, err error) {
 		}
 	}
 	for _, row := range r.timed {
-		if verdict := row.Verdict(); verdict == paired.Worse || verdict == paired.Unclear {
+		if verdict := row.Verdict(); verdict == aboveLimit || verdict == withinSpread {
 			rows = append(rows, guardRow{Row: row.Name, Unit: "of the base", Value: row.Ratio() - 1})
 		}
 	}
@@ -76,7 +73,7 @@ func acceptRegressions(ctx context.Context, o guardOptions, out io.Writer) error
 	for i := range rows {
 		rows[i].Commit, rows[i].Reason = o.BaseName, o.Reason
 	}
-	if err := baseline.Write(o.Accepted, rows); err != nil {
+	if err := writeBaseline(o.Accepted, rows); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%d rows were written to %s: commit it with the change\n", len(rows), o.Accepted)

@@ -10,9 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"kaas/bench/baseline"
 	"kaas/bench/generator"
-	"kaas/bench/internal/paired"
 	"kaas/internal/base/parallel"
 )
 
@@ -24,7 +22,7 @@ var guardSideNames = [2]string{"the base", "this build"}
 // guardResult holds the rows of a build and of its base.
 type guardResult struct {
 	counts, baseCounts []guardRow
-	timed              []*paired.Row
+	timed              []*timedRow
 }
 
 // checkAgainstBase fails if a row is worse than that of the base.
@@ -52,10 +50,10 @@ func checkAgainstBase(ctx context.Context, o guardOptions, out io.Writer) error 
 // print writes the tables and returns a sentence for each row that fails.
 func (r guardResult) print(out io.Writer) (worse []string) {
 	if len(r.counts) > 0 {
-		worse = baseline.Table(out, baseline.Judge(r.counts, r.baseCounts))
+		worse = writeCountTable(out, judgeCounts(r.counts, r.baseCounts))
 	}
 	if len(r.timed) > 0 {
-		worse = append(worse, paired.Table(out, r.timed)...)
+		worse = append(worse, writeTimedTable(out, r.timed)...)
 	}
 	return worse
 }
@@ -162,5 +160,5 @@ func (r *guardResult) measureTimed(base, now guardOptions, accepted acceptedRows
 	for _, row := range r.timed {
 		row.Limit *= 1 + accepted.increase(row.Name)
 	}
-	return paired.Measure(loads, now.Rounds, deadline)
+	return measurePairs(loads, now.Rounds, deadline)
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/bench/baseline"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -73,7 +72,7 @@ func TestAcceptedRegressionHoldsAgainstItsBaseOnly(t *testing.T) {
 		t.Fatalf("one call more gave %v, %v", rows, err)
 	}
 	rows[0].Commit = o.BaseName
-	testutil.Must(t, baseline.Write(o.Accepted, rows))
+	testutil.Must(t, writeBaseline(o.Accepted, rows))
 	for _, c := range []struct {
 		commit    string
 		base, now float64

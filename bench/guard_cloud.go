@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"kaas/bench/goals"
-	"kaas/bench/internal/paired"
 	"kaas/internal/testkit/clouddisk"
 )
 
@@ -21,7 +20,7 @@ const (
 
 // cloudGuardLoads returns the guard's loads on the simulated disk whose names begin with prefix.
 // They need root and take minutes, so an empty prefix selects none. The first run makes the disk.
-func cloudGuardLoads(prefix string, disk *cloudVolume, base, now guardOptions) (loads []paired.Load) {
+func cloudGuardLoads(prefix string, disk *cloudVolume, base, now guardOptions) (loads []timedLoad) {
 	add := func(name string, load clientLoad) {
 		if prefix != "" && strings.HasPrefix(name, prefix) {
 			loads = append(loads, cloudGuardLoad(name, load, disk, base, now))
@@ -32,9 +31,9 @@ func cloudGuardLoads(prefix string, disk *cloudVolume, base, now guardOptions) (
 	return loads
 }
 
-func cloudGuardLoad(name string, load clientLoad, disk *cloudVolume, base, now guardOptions) paired.Load {
+func cloudGuardLoad(name string, load clientLoad, disk *cloudVolume, base, now guardOptions) timedLoad {
 	rowName := func(figure string) string { return figure + ", " + name }
-	rows := []*paired.Row{
+	rows := []*timedRow{
 		{Name: rowName(goals.AckP50), Unit: "ms", Limit: 1.15, Gated: true},
 		{Name: rowName(goals.AckP99), Unit: "ms", Limit: 1.5, Gated: true},
 		{Name: rowName(goals.CPUShare), Unit: "%", Limit: 1.1, Gated: true},

@@ -7,8 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"kaas/bench/internal/paired"
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 	"kaas/internal/testkit/delaylink"
 )
 
@@ -24,17 +23,17 @@ const (
 
 // linkGuardLoads returns the guard's load on a delayed link, if text is in its name. Where there can
 // be no link, it says why, and the row is not measured.
-func linkGuardLoads(text string, base, now guardOptions, out io.Writer) []paired.Load {
+func linkGuardLoads(text string, base, now guardOptions, out io.Writer) []timedLoad {
 	if !strings.Contains(linkGuardName, text) {
 		return nil
 	}
-	rows := []*paired.Row{{Name: "throughput, " + linkGuardName, Unit: "MB/s",
+	rows := []*timedRow{{Name: "throughput, " + linkGuardName, Unit: "MB/s",
 		Limit: linkGuardLimit, HigherIsBetter: true, Gated: true}}
 	if err := withLink(0, func(*delaylink.Link) error { return nil }); errors.Is(err, delaylink.ErrUnavailable) {
 		fmt.Fprintf(out, "the %s is not measured: %v\n", linkGuardName, err)
-		return []paired.Load{{Rows: rows, Round: func() error { return nil }}}
+		return []timedLoad{{Rows: rows, Round: func() error { return nil }}}
 	}
-	return []paired.Load{pairedLoad(linkGuardName, rows, base, now, func(o options) (rates []float64, err error) {
+	return []timedLoad{pairedLoad(linkGuardName, rows, base, now, func(o options) (rates []float64, err error) {
 		err = withLink(linkGuardRoundTrip, func(link *delaylink.Link) error {
 			rate, err := readBacklogOver(link, o)
 			rates = []float64{rate}
@@ -46,7 +45,7 @@ func linkGuardLoads(text string, base, now guardOptions, out io.Writer) []paired
 
 // readBacklogOver returns the MB/s of one connection that reads a new broker's backlog.
 func readBacklogOver(link *delaylink.Link, o options) (rate float64, err error) {
-	load := rig.CostOfAByte(1)
+	load := driver.CostOfAByte(1)
 	load.Consumers = 0
 	var s *subject
 	err = link.Server.Do(func() (err error) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"kaas/bench/internal/paired"
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
@@ -50,7 +50,7 @@ const (
 
 // guardRun is what one run of a load measured. The device's counts are 0 if the volume has none.
 type guardRun struct {
-	acks, deliveries          rig.Latencies
+	acks, deliveries          driver.Latencies
 	requests, bytes, seconds  float64
 	cpuSeconds                float64
 	deviceBytes, deviceWrites float64
@@ -64,7 +64,7 @@ type guardQuantity struct {
 	of             func(guardRun) float64
 }
 
-func latencyQuantities(name string, of func(guardRun) rig.Latencies) []guardQuantity {
+func latencyQuantities(name string, of func(guardRun) driver.Latencies) []guardQuantity {
 	return []guardQuantity{
 		{name: name + " p50", unit: "ms", limit: 1.15,
 			of: func(r guardRun) float64 { return of(r).At(0.5) }},
@@ -81,10 +81,10 @@ func (l guardLoad) quantities() (all []guardQuantity) {
 		all = append(all, guardQuantity{name: "throughput", unit: "MB/s", limit: 1.1, higherIsBetter: true,
 			of: func(r guardRun) float64 { return r.bytes / 1e6 / r.seconds }})
 	} else {
-		all = latencyQuantities("ack", func(r guardRun) rig.Latencies { return r.acks })
+		all = latencyQuantities("ack", func(r guardRun) driver.Latencies { return r.acks })
 	}
 	if l.rate > 0 && l.tail {
-		all = append(all, latencyQuantities("delivery", func(r guardRun) rig.Latencies { return r.deliveries })...)
+		all = append(all, latencyQuantities("delivery", func(r guardRun) driver.Latencies { return r.deliveries })...)
 	}
 	cpu := guardQuantity{name: "CPU", unit: "s/GB", limit: 1.1,
 		of: func(r guardRun) float64 { return r.cpuSeconds / r.bytes * 1e9 }}
@@ -104,11 +104,11 @@ func (l guardLoad) quantities() (all []guardQuantity) {
 }
 
 // against returns the load as a comparison of two builds.
-func (l guardLoad) against(base, now guardOptions) paired.Load {
+func (l guardLoad) against(base, now guardOptions) timedLoad {
 	quantities := l.quantities()
-	var rows []*paired.Row
+	var rows []*timedRow
 	for _, q := range quantities {
-		rows = append(rows, &paired.Row{Name: q.name + ", " + l.name, Unit: q.unit, Limit: q.limit,
+		rows = append(rows, &timedRow{Name: q.name + ", " + l.name, Unit: q.unit, Limit: q.limit,
 			HigherIsBetter: q.higherIsBetter, Gated: !now.SteadyOnly || !slices.Contains(l.noisy, q.name)})
 	}
 	return pairedLoad(l.name, rows, base, now, func(o options) (values []float64, err error) {
@@ -124,9 +124,9 @@ func (l guardLoad) against(base, now guardOptions) paired.Load {
 }
 
 // pairedLoad calls measure for both builds in turn. It must return a value for each row.
-func pairedLoad(name string, rows []*paired.Row, base, now guardOptions,
+func pairedLoad(name string, rows []*timedRow, base, now guardOptions,
 	measure func(options) ([]float64, error),
-) paired.Load {
+) timedLoad {
 	sides := []guardOptions{base, now}
 	round := func() error {
 		var runs [2][][]float64
@@ -145,13 +145,13 @@ func pairedLoad(name string, rows []*paired.Row, base, now guardOptions,
 		}
 		return nil
 	}
-	return paired.Load{Rows: rows, Round: round}
+	return timedLoad{Rows: rows, Round: round}
 }
 
 // run measures the load on a new broker. Two processes of one binary differ by a few percent, and
 // with one process for all runs that difference would count in every pair.
 func (l guardLoad) run(o options) (run guardRun, err error) {
-	load := rig.CostOfAByte(-1)
+	load := driver.CostOfAByte(-1)
 	load.Partitions, load.BatchBytes, load.ValueBytes = l.partitions, l.batchBytes, 1000
 	if l.small {
 		load = smallRequests()
@@ -213,7 +213,7 @@ func (l guardLoad) sender(s *subject) func(share float64) (guardRun, error) {
 				seconds: moved.Took.Seconds()}, err
 		}
 	}
-	p := &rig.Paced{Address: s.address, Frames: d.Frames(), Check: rig.ProduceAnswer(d.Topic),
+	p := &driver.Paced{Address: s.address, Frames: d.Frames(), Check: driver.ProduceAnswer(d.Topic),
 		Connections: min(l.partitions, d.Producers), Rate: l.rate}
 	if l.tail {
 		p.Follow = d.Topic

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"kaas/bench/goals"
-	"kaas/bench/internal/paired"
 )
 
 // The guard's row for the busiest goroutine uses small requests, where the cost of each request
@@ -32,16 +31,16 @@ func largestShare(o options) (percent float64, err error) {
 }
 
 func (r *guardResult) measureShare(base, now guardOptions, accepted acceptedRows) error {
-	row := &paired.Row{Name: shareRowName, Unit: "%", Gated: true, Limit: shareLimit * (1 + accepted.increase(shareRowName))}
+	row := &timedRow{Name: shareRowName, Unit: "%", Gated: true, Limit: shareLimit * (1 + accepted.increase(shareRowName))}
 	r.timed = append(r.timed, row)
-	load := pairedLoad(shareGateName, []*paired.Row{row}, base, now, func(o options) ([]float64, error) {
+	load := pairedLoad(shareGateName, []*timedRow{row}, base, now, func(o options) ([]float64, error) {
 		percent, err := largestShare(o)
 		if errors.Is(err, errFewSamples) { // other work took the CPUs, so the pair is left out
 			return []float64{0}, nil
 		}
 		return []float64{percent}, err
 	})
-	return paired.Measure([]paired.Load{load}, min(now.Rounds, shareRounds), time.Now().Add(shareExtraTime))
+	return measurePairs([]timedLoad{load}, min(now.Rounds, shareRounds), time.Now().Add(shareExtraTime))
 }
 
 // shareGate is for a comparison with a file, where the tolerance has to cover that factor.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 // sendTransactions commits transactions one after another. Each has one record for every partition,
@@ -19,7 +19,7 @@ func (l guardLoad) sendTransactions(s *subject, count int) (run guardRun, err er
 		return run, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), rig.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), driver.Patience)
 	defer cancel()
 	value := make([]byte, l.batchBytes)
 	for range count {

@@ -182,7 +182,7 @@ func (h *headline) noted(rows []figure, warmUp figure) []figure {
 	}
 	for i, f := range rows {
 		if strings.Contains(f.Name, goals.ToKafka) {
-			rows[i] = f.noting(warmUp.Note)
+			rows[i] = f.WithNote(warmUp.Note)
 		}
 	}
 	if len(warmUp.Values) > 0 {

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/goals"
-	"kaas/bench/rig"
 )
 
 func TestHeadlinePlan(t *testing.T) {
@@ -56,7 +56,7 @@ func rowsOfKaas(name string, kaas, kafka, floor bout) map[string]string {
 func TestHeadlineRows(t *testing.T) {
 	t.Parallel()
 	run := func(megabytesPerSecond, cpuSeconds, written float64) bout {
-		return bout{Outcome: rig.Outcome{Bytes: 1e9, Produces: 1000, Took: time.Duration(1e12 / megabytesPerSecond)}, cpu: time.Duration(cpuSeconds * 1e9), written: int64(written * 1e9)}
+		return bout{Outcome: driver.Outcome{Bytes: 1e9, Produces: 1000, Took: time.Duration(1e12 / megabytesPerSecond)}, cpu: time.Duration(cpuSeconds * 1e9), written: int64(written * 1e9)}
 	}
 	for name, c := range map[string]struct {
 		kaas, kafka, floor bout
@@ -83,7 +83,7 @@ func TestPerfToolsWithoutKafka(t *testing.T) {
 	t.Parallel()
 	h := &headline{absent: "no java found"}
 	rows, err := perfTools(h, options{}, io.Discard)
-	if err != nil || verdicts(rows) != "3 not measured, 0 scenarios failed" || !strings.Contains(rows[2].Note, h.absent) || failures(rows) != nil {
+	if err != nil || goals.Verdicts(rows) != "3 not measured, 0 scenarios failed" || !strings.Contains(rows[2].Note, h.absent) || failures(rows) != nil {
 		t.Errorf("%+v, %v", rows, err)
 	}
 	if notice := h.notice(); !strings.Contains(notice, h.absent) || !strings.Contains(notice, "apt-get install") {
@@ -111,7 +111,7 @@ func TestTimeBounded(t *testing.T) {
 		var asked []int64
 		next := timeBounded(func(bytes int64) (bout, error) {
 			asked = append(asked, bytes)
-			return bout{Outcome: rig.Outcome{Bytes: bytesPerSecond, Took: time.Second}}, nil
+			return bout{Outcome: driver.Outcome{Bytes: bytesPerSecond, Took: time.Second}}, nil
 		}, 1000, 2*time.Second+time.Millisecond)
 		for range 2 {
 			if _, err := next(); err != nil {

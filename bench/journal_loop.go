@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"kaas/bench/pacing"
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
@@ -36,7 +36,7 @@ type journalLoop struct {
 }
 
 // runJournalLoop returns each record's time until its commit, and the bytes that the device wrote.
-func runJournalLoop(ctx context.Context, parent string, files int, rate float64, length time.Duration) (waits rig.Latencies, written int64, err error) {
+func runJournalLoop(ctx context.Context, parent string, files int, rate float64, length time.Duration) (waits driver.Latencies, written int64, err error) {
 	dir, err := os.MkdirTemp(parent, "kaas-bench-disk-")
 	if err != nil {
 		return nil, 0, err
@@ -103,12 +103,12 @@ func (l *journalLoop) close() (err error) {
 	return err
 }
 
-func (l *journalLoop) commit(ctx context.Context, every, length time.Duration, behind chan<- *os.File) (rig.Latencies, error) {
-	if err := pacing.Thread(); err != nil {
+func (l *journalLoop) commit(ctx context.Context, every, length time.Duration, behind chan<- *os.File) (driver.Latencies, error) {
+	if err := driver.LockPreciseThread(); err != nil {
 		return nil, err
 	}
 	count, files, at := int(length/every), len(l.logs), 0
-	waits := make(rig.Latencies, 0, count)
+	waits := make(driver.Latencies, 0, count)
 	for began := time.Now(); len(waits) < count && ctx.Err() == nil; {
 		round := time.Now()
 		due := min(int(round.Sub(began)/every)+1, len(waits)+loopRoundRecords, count)
@@ -132,7 +132,7 @@ func (l *journalLoop) commit(ctx context.Context, every, length time.Duration, b
 		for done := time.Since(began); len(waits) < due; {
 			waits = append(waits, done-time.Duration(len(waits))*every)
 		}
-		pacing.Until(round.Add(time.Millisecond))
+		driver.SleepUntil(round.Add(time.Millisecond))
 	}
 	return waits, ctx.Err()
 }

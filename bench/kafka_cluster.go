@@ -7,12 +7,13 @@ import (
 	"path/filepath"
 	"strings"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
 // withKafkaCluster runs use with three Apache Kafka nodes, each a broker and a controller. Topics have the given
 // number of replicas. With o.network, each node has its logs on one mount.
-func withKafkaCluster(o options, replicas int, settings []string, use func(*fleet, *rig.Router) error) (err error) {
+func withKafkaCluster(o options, replicas int, settings []string, use func(*fleet, *driver.Router) error) (err error) {
 	dir, err := os.MkdirTemp(o.DataParent, "kaas-bench-kafka-")
 	if err != nil {
 		return err
@@ -62,7 +63,7 @@ func withKafkaCluster(o options, replicas int, settings []string, use func(*flee
 			return err
 		}
 	}
-	router, err := rig.NewRouter(f.addresses)
+	router, err := driver.NewRouter(f.addresses)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 	"kaas/internal/testkit/kubeenv"
 )
@@ -153,7 +154,7 @@ func (k *controlPlane) startOperator(o options, namespace string) (*subject, err
 }
 
 // startCluster starts an operator and a broker in a new namespace. Closing the broker ends both.
-func (k *controlPlane) startCluster(o options, l rig.Load) (broker *subject, namespace string, err error) {
+func (k *controlPlane) startCluster(o options, l driver.Load) (broker *subject, namespace string, err error) {
 	if namespace, err = k.Namespace(k.ctx); err != nil {
 		return nil, "", err
 	}

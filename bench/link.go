@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"kaas/bench/goals"
-	"kaas/bench/internal/linkrows"
 	"kaas/bench/rig"
 	"kaas/internal/base/loopback"
 	"kaas/internal/testkit/delaylink"
@@ -109,11 +108,11 @@ func (s linkSides) compare(o options, out io.Writer, label string, roundTrip tim
 		return nil, err
 	}
 	rows := []figure{newFigure(scenario, "kaas", goals.Throughput, "MB/s", "", rates[0])}
-	ratio := goals.RatioTo(goals.Throughput, linkrows.TunedKafkaSide)
+	ratio := goals.RatioTo(goals.Throughput, goals.TunedKafkaSide)
 	if s.sides[1] == nil {
 		return append(rows, notMeasured(scenario, "kaas", ratio, "1", goals.FirstLine(s.absent))), nil
 	}
 	return append(rows,
-		newFigure(scenario, linkrows.TunedKafkaSide, goals.Throughput, "MB/s", "", rates[1]),
+		newFigure(scenario, goals.TunedKafkaSide, goals.Throughput, "MB/s", "", rates[1]),
 		newFigure(scenario, "kaas", ratio, "1", "", ratios(rates[0], rates[1]))), nil
 }

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
@@ -80,7 +81,7 @@ func (m *mirrorMaker) awaitReady(address string) error {
 	}
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		err := m.call(http.MethodGet, "/health", nil)
-		if err == nil || time.Since(began) > rig.Patience || m.source.o.ctx.Err() != nil {
+		if err == nil || time.Since(began) > driver.Patience || m.source.o.ctx.Err() != nil {
 			return err
 		}
 	}
@@ -94,7 +95,7 @@ func (m *mirrorMaker) explain(err error) error {
 }
 
 func (m *mirrorMaker) call(method, path string, body []byte) error {
-	ctx, cancel := context.WithTimeout(m.source.o.ctx, rig.Patience)
+	ctx, cancel := context.WithTimeout(m.source.o.ctx, driver.Patience)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, m.url+path, bytes.NewReader(body))
 	if err != nil {
@@ -121,7 +122,7 @@ func (m *mirrorMaker) withConnector(use func(topic string) error) error {
 	load := m.source.driver.Load
 	load.Topic = name + "." + mirrorTopic // as MirrorMaker names it
 	// Otherwise the task's producer could create the topic first, with one partition.
-	target := rig.NewDriver(load, m.receiver.address)
+	target := driver.NewDriver(load, m.receiver.address)
 	if err := target.CreateTopic(nil); err != nil {
 		return err
 	}

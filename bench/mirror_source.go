@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 const mirrorTopic = "mirrored"
@@ -17,11 +17,11 @@ const mirrorTopic = "mirrored"
 type mirrorSource struct {
 	*contender
 	o        options
-	contents rig.Contents // as of the last call of readContents
+	contents driver.Contents // as of the last call of readContents
 }
 
 // fromKafka runs a scenario on a source of its own, which has an empty topic for the load.
-func fromKafka(l rig.Load, run func(*mirrorSource, io.Writer) ([]figure, error)) func(options, io.Writer) ([]figure, error) {
+func fromKafka(l driver.Load, run func(*mirrorSource, io.Writer) ([]figure, error)) func(options, io.Writer) ([]figure, error) {
 	return func(o options, out io.Writer) (_ []figure, err error) {
 		if err := fetchKafka(o.ctx, o.Headline.Launcher); err != nil {
 			return nil, err
@@ -40,7 +40,7 @@ func fromKafka(l rig.Load, run func(*mirrorSource, io.Writer) ([]figure, error))
 }
 
 func (s *mirrorSource) readContents() (err error) {
-	s.contents, err = rig.ReadContents(s.o.ctx, s.address, mirrorTopic, s.driver.Partitions)
+	s.contents, err = driver.ReadContents(s.o.ctx, s.address, mirrorTopic, s.driver.Partitions)
 	return naming(s.name, err)
 }
 
@@ -85,6 +85,6 @@ func mirrorSettings(dir, sourceAddress string) ([]string, error) {
 // awaitCopy returns when a consumer of the mirror can see so many records.
 func (s *mirrorSource) awaitCopy(mirror *subject, records int64) error {
 	const pause = 5 * time.Millisecond
-	_, err := rig.AwaitRecords(mirror.address, mirrorTopic, s.driver.Partitions, records, pause)
+	_, err := driver.AwaitRecords(mirror.address, mirrorTopic, s.driver.Partitions, records, pause)
 	return err
 }

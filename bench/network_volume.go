@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/bench/pacing"
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
@@ -100,9 +100,9 @@ func copyDelayed(to io.Writer, from io.Reader, delay time.Duration) error {
 	var writeErr error
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		writeErr = pacing.Thread()
+		writeErr = driver.LockPreciseThread()
 		for p := range pieces {
-			if pacing.Until(p.due); writeErr == nil {
+			if driver.SleepUntil(p.due); writeErr == nil {
 				_, writeErr = to.Write(p.data)
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/bench/internal/pages"
+	"kaas/bench/goals"
 )
 
 // pageGroup measures all that the README and docs/benchmarks.md show. Its parts are page-1, page-2
@@ -20,13 +20,13 @@ func isPageGroup(word string) bool {
 
 // pageScenarios resolves the group or one of its parts.
 func pageScenarios(word string) (chosen []scenario, err error) {
-	names := slices.Concat(pages.Parts...)
+	names := slices.Concat(goals.PageParts...)
 	if word != pageGroup {
 		part, err := strconv.Atoi(strings.TrimPrefix(word, pageGroup+"-"))
-		if err != nil || part < 1 || part > len(pages.Parts) {
-			return nil, fmt.Errorf("--rows %s: the parts are page-1 to page-%d", word, len(pages.Parts))
+		if err != nil || part < 1 || part > len(goals.PageParts) {
+			return nil, fmt.Errorf("--rows %s: the parts are page-1 to page-%d", word, len(goals.PageParts))
 		}
-		names = pages.Parts[part-1]
+		names = goals.PageParts[part-1]
 	}
 	for _, name := range names {
 		named, err := scenariosNamed(name)
@@ -34,7 +34,7 @@ func pageScenarios(word string) (chosen []scenario, err error) {
 			return nil, err
 		}
 		for _, s := range named {
-			chosen = append(chosen, s.withRounds(pages.Rounds[name]))
+			chosen = append(chosen, s.withRounds(goals.PageRounds[name]))
 		}
 	}
 	return chosen, nil
@@ -54,7 +54,7 @@ func (s scenario) withRounds(least int) scenario {
 // defaultLoadRuns is the default of --load-runs for the value of --rows.
 func defaultLoadRuns(rows string) int {
 	if slices.ContainsFunc(wordsOfRows(rows), isPageGroup) {
-		return pages.Runs
+		return goals.PageRuns
 	}
 	return 1
 }

@@ -9,13 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"kaas/bench/internal/pages"
+	"kaas/bench/goals"
 )
 
 func TestPageGroupMeasuresExactlyTheRowsOfThePages(t *testing.T) {
 	t.Parallel()
 	needed := map[string]bool{}
-	for _, table := range pages.Tables {
+	for _, table := range goals.PageTables {
 		for _, row := range table.Rows {
 			name := row.Command()
 			if strings.HasPrefix(name, readmeGroup) {
@@ -41,7 +41,7 @@ func TestPageGroupMeasuresExactlyTheRowsOfThePages(t *testing.T) {
 
 func TestEachPartOfThePageTakesAtMostTwentyMinutes(t *testing.T) {
 	t.Parallel()
-	for i := range pages.Parts {
+	for i := range goals.PageParts {
 		part := fmt.Sprint("page-", i+1)
 		chosen, err := selected(part)
 		if err != nil {

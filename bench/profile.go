@@ -13,13 +13,13 @@ import (
 	"github.com/google/pprof/profile"
 	"github.com/spf13/cobra"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 // profileLoads are those of the headline, two that do not wait for a sync, and two of small
 // durable batches with readers at the tail, which the headline's prepared requests lack.
 func profileLoads() []contest {
-	small := rig.CostOfAByte(-1)
+	small := driver.CostOfAByte(-1)
 	small.BatchBytes, small.ValueBytes = 1100, 1000
 	keyed := small
 	keyed.Partitions, keyed.Wide = 100, true
@@ -27,7 +27,7 @@ func profileLoads() []contest {
 		{name: "small-tail", defaults: true, bytes: 0.1, load: small},
 		{name: "keyed-tail", defaults: true, bytes: 0.2, load: keyed},
 		{name: "storm", storm: true, bytes: 0.15, load: stormLoad()},
-		{name: "unsynced", bytes: 1, load: rig.CostOfAByte(1)},
+		{name: "unsynced", bytes: 1, load: driver.CostOfAByte(1)},
 	}
 	for _, c := range headlineContests() {
 		if !c.tls {
@@ -40,7 +40,7 @@ func profileLoads() []contest {
 // takeProfile records the CPU profile of a broker while the loads run against it in turn, each for
 // about the same time: what a build learns from must not be one load alone.
 func takeProfile(o options, path string, length time.Duration, out io.Writer) (err error) {
-	s, err := startBroker(o, rig.CostOfAByte(1), "profiling.pprof.enable=true")
+	s, err := startBroker(o, driver.CostOfAByte(1), "profiling.pprof.enable=true")
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func fetchProfile(httpAddress string, length time.Duration) <-chan answer {
 func fetchRecording(httpAddress, page string, length time.Duration) <-chan answer {
 	profiled := make(chan answer, 1)
 	go func() {
-		client := &http.Client{Timeout: length + rig.Patience}
+		client := &http.Client{Timeout: length + driver.Patience}
 		response, err := client.Get(fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", httpAddress, page, int(length.Seconds())))
 		if err != nil {
 			profiled <- answer{err: err}

@@ -3,30 +3,24 @@ package bench
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"kaas/bench/goals"
-	"kaas/bench/internal/paired"
-	"kaas/bench/record"
 )
 
 // row is a run of the tool: each of its figures is a line of a results file.
 type row struct {
-	header
+	goals.Header
 	Figures []figure
 }
 
-// header is what all rows of a run share.
-type header struct{ goals.Header }
-
 // figure is one measured quantity.
-type figure struct{ goals.Figure }
+type figure = goals.Figure
 
 // failed is the verdict of a scenario that has not come to its end.
 const failed = goals.Failed
 
 func newFigure(scenario, side, name, unit, note string, values []float64) figure {
-	f := figure{goals.Figure{Scenario: scenario, Side: side, Name: name, Unit: unit, Median: median(values), Values: values, Note: note}}
+	f := figure{Scenario: scenario, Side: side, Name: name, Unit: unit, Median: median(values), Values: values, Note: note}
 	if len(values) > 0 {
 		f.Low, f.High = slices.Min(values), slices.Max(values)
 	}
@@ -36,7 +30,7 @@ func newFigure(scenario, side, name, unit, note string, values []float64) figure
 // judged gives the figures that have a target in bench/goals their verdicts.
 func judged(figures []figure) []figure {
 	for i, f := range figures {
-		figures[i].Figure = f.Judged()
+		figures[i] = f.Judged()
 	}
 	return figures
 }
@@ -48,15 +42,9 @@ func notMeasured(scenario, side, name, unit, why string) figure {
 	return f
 }
 
-// noting adds to the note.
-func (f figure) noting(note string) figure {
-	f.Note = strings.Trim(f.Note+"; "+note, "; ")
-	return f
-}
-
 // failure is the row of a scenario that has not come to its end.
 func failure(scenario string, err error) figure {
-	return figure{goals.Figure{Scenario: scenario, Side: "kaas", Name: "not measured", Verdict: failed, Note: err.Error()}}
+	return figure{Scenario: scenario, Side: "kaas", Name: "not measured", Verdict: failed, Note: err.Error()}
 }
 
 // ratios divides two sides' values, turn by turn: both saw the same machine.
@@ -69,15 +57,9 @@ func ratios(ours, theirs []float64) (values []float64) {
 	return values
 }
 
-func median(values []float64) float64 { return paired.Median(values) }
-
 func newRow(dataDir string) (row, error) {
-	h, err := record.Header(dataDir)
-	return row{header: header{h}}, err
-}
-
-func (h header) save(dir string, figures []figure) (path string, err error) {
-	return record.Append(dir, h.Header, plain(figures))
+	h, err := newHeader(dataDir)
+	return row{Header: h}, err
 }
 
 // about says of what and where the figures are.
@@ -88,16 +70,5 @@ func (r row) about() string {
 	}
 	return fmt.Sprintf("commit %s%s, %s, %d cores, Linux %s, %s, load %.1f", r.Commit, dirty, r.Host.CPU, r.Host.Cores, r.Host.Kernel, r.Host.FileSystem, r.Host.Load1)
 }
-
-// plain are figures as tables take them.
-func plain(figures []figure) (all []goals.Figure) {
-	for _, f := range figures {
-		all = append(all, f.Figure)
-	}
-	return all
-}
-
-func tableOf(figures []figure) string  { return goals.TableOf(plain(figures)) }
-func verdicts(figures []figure) string { return goals.Verdicts(plain(figures)) }
 
 const mib = 1 << 20

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 	"kaas/internal/testkit/s3env"
 )
@@ -30,7 +31,7 @@ const (
 // at a short one; the archiver's hourly work goes by rounds too.
 func cutAgeAndRequests(o options, b bucket, out io.Writer) (figures []figure, err error) {
 	const scenario = "bucket-cuts"
-	var ages rig.Latencies
+	var ages driver.Latencies
 	commits, err := underTransactions(o, 0, []string{"object.storage.url=" + bucketURL("age")}, func(s *subject) error {
 		for began := time.Now(); time.Since(began) < time.Duration(o.Rounds)*45*time.Second; time.Sleep(250 * time.Millisecond) {
 			seconds, err := gauge(s, cutAgeMetric)
@@ -81,7 +82,7 @@ func gauge(s *subject, name string) (float64, error) {
 // underTransactions calls measure while producers commit transactions to random partitions, with a pause
 // after each. It returns the commits per second.
 func underTransactions(o options, pause time.Duration, settings []string, measure func(*subject) error) (rate float64, err error) {
-	s, err := startKaas("1", settings...)(o, rig.Load{Topic: "cuts", Partitions: cutPartitions, BatchBytes: 200, ValueBytes: 100})
+	s, err := startKaas("1", settings...)(o, driver.Load{Topic: "cuts", Partitions: cutPartitions, BatchBytes: 200, ValueBytes: 100})
 	if err != nil {
 		return 0, err
 	}
@@ -133,19 +134,19 @@ func produceWithBackup(o options, b bucket, out io.Writer) (figures []figure, er
 	var throughput, uploaded, cpu [2][]float64
 	err = turns(o.Rounds, len(sides), func(i int) (err error) {
 		settings := []string{"log.retention.ms=-1", "object.storage.url=" + []string{"", bucketURL("produce")}[i]}
-		s, err := startKaas("1", settings...)(o, rig.CostOfAByte(-1))
+		s, err := startKaas("1", settings...)(o, driver.CostOfAByte(-1))
 		if err != nil {
 			return err
 		}
 		defer func() {
 			err = errors.Join(s.explain(err), s.close(), b.empty("produce/"), rig.SyncVolume(o.DataParent))
 		}()
-		p := rig.Paced{Address: s.address, Frames: s.driver.Frames(), Check: rig.ProduceAnswer(s.driver.Topic), Connections: 4,
+		p := driver.Paced{Address: s.address, Frames: s.driver.Frames(), Check: driver.ProduceAnswer(s.driver.Topic), Connections: 4,
 			Rate: bucketRate / 2 / float64(s.driver.BatchLen()), WarmUp: 9 * time.Second, Length: 20 * time.Second} // two whole rounds
 		if err := o.memory.WarmSlow(int64(bucketRate * 30)); err != nil {
 			return err
 		}
-		var latencies rig.Latencies
+		var latencies driver.Latencies
 		began, before := time.Now(), b.Counts().UpBytes
 		used, err := cpuOf(s, func() (err error) { latencies, err = p.Run(); return err })
 		if err != nil {

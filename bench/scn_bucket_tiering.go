@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 	"kaas/internal/testkit/s3env"
 )
@@ -24,7 +25,7 @@ const (
 
 // startTiered returns a broker whose topic has so many bytes, all of them only in the bucket.
 func startTiered(o options, prefix string, bytes int64, settings ...string) (*subject, error) {
-	l := rig.CostOfAByte(1)
+	l := driver.CostOfAByte(1)
 	l.Topic, l.Partitions, l.Producers, l.Consumers = tieredTopic, 1, 1, 0
 	s, err := startBroker(o, l, append(tieringSettings(prefix), settings...)...)
 	if err != nil {
@@ -95,7 +96,7 @@ func (b bucket) getBlock(i int) (*http.Request, error) {
 // tailBesideBucket has a third side without the broker's part, to show what the S3 server alone costs on shared cores.
 func tailBesideBucket(o options, b bucket, s *subject, out io.Writer) ([]figure, error) {
 	const scenario = "bucket-read"
-	if err := rig.NewDriver(rig.Load{Topic: "tail", Partitions: 1, BatchBytes: 1100, ValueBytes: 900}, s.address).CreateTopic(nil); err != nil {
+	if err := driver.NewDriver(driver.Load{Topic: "tail", Partitions: 1, BatchBytes: 1100, ValueBytes: 900}, s.address).CreateTopic(nil); err != nil {
 		return nil, err
 	}
 	sides := []struct {
@@ -191,7 +192,7 @@ func readFirstRecord(o options, address string) error {
 func remoteSegmentMemory(o options, _ bucket, out io.Writer) (figures []figure, err error) {
 	const scenario, partitions = "bucket-memory", 100
 	o.DataParent = "/dev/shm"
-	s, err := startBroker(o, rig.Load{Topic: tieredTopic, Partitions: partitions, BatchBytes: 200, ValueBytes: 100}, tieringSettings("memory")...)
+	s, err := startBroker(o, driver.Load{Topic: tieredTopic, Partitions: partitions, BatchBytes: 200, ValueBytes: 100}, tieringSettings("memory")...)
 	if err != nil {
 		return nil, err
 	}

@@ -6,10 +6,9 @@ import (
 	"io"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/generator"
 	"kaas/bench/goals"
-	"kaas/bench/internal/cputrace"
-	"kaas/bench/rig"
 )
 
 // A goroutine cannot use more than one core, so one with a quarter of the broker's CPU time limits
@@ -25,9 +24,9 @@ const (
 // saturatingLoad is a load of the scenario busiest.
 type saturatingLoad struct {
 	name       string
-	frames     rig.Load // of the topic, and of the requests unless there are clients
-	clients    bool     // franz-go clients produce and consume
-	perRequest bool     // its cost is given per request, and else per GB
+	frames     driver.Load // of the topic, and of the requests unless there are clients
+	clients    bool        // franz-go clients produce and consume
+	perRequest bool        // its cost is given per request, and else per GB
 }
 
 func smallSaturatingLoad() saturatingLoad {
@@ -105,7 +104,7 @@ func (l saturatingLoad) onNewBroker(o options, measure func(*subject) error) (er
 // run returns the cost in µs per request or in s per GB, and the shares.
 func (l saturatingLoad) run(o options) (cost float64, shares cpuShares, err error) {
 	err = l.onNewBroker(o, func(s *subject) error {
-		var sent rig.Outcome
+		var sent driver.Outcome
 		seconds, err := cpuOf(s, func() (err error) {
 			sent, err = l.send(o, s, busiestCPUTime)
 			return err
@@ -131,7 +130,7 @@ func (l saturatingLoad) trace(o options, s *subject, length time.Duration) (cpuS
 	if err := errors.Join(err, profiled.err, traced.err); err != nil {
 		return cpuShares{}, err
 	}
-	samples, err := cputrace.Read(traced.profile)
+	samples, err := readCPUSamples(traced.profile)
 	if err != nil {
 		return cpuShares{}, err
 	}
@@ -139,7 +138,7 @@ func (l saturatingLoad) trace(o options, s *subject, length time.Duration) (cpuS
 }
 
 // send saturates the broker for about that long.
-func (l saturatingLoad) send(o options, s *subject, length time.Duration) (sent rig.Outcome, err error) {
+func (l saturatingLoad) send(o options, s *subject, length time.Duration) (sent driver.Outcome, err error) {
 	if l.clients {
 		plan := generator.DefaultPlan()
 		plan.Bootstrap, plan.Topic = []string{s.address}, s.driver.Topic
@@ -150,7 +149,7 @@ func (l saturatingLoad) send(o options, s *subject, length time.Duration) (sent 
 		if err != nil {
 			return sent, err
 		}
-		return rig.Outcome{Bytes: result.Summary.Acked * int64(plan.ValueBytes)}, nil
+		return driver.Outcome{Bytes: result.Summary.Acked * int64(plan.ValueBytes)}, nil
 	}
 	// The driver sends a number of bytes, so the first part is short and shows the rate.
 	bytes := int64(20 * l.frames.Partitions * l.frames.BatchBytes)

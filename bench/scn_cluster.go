@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 const (
@@ -38,9 +38,9 @@ func plannedMoves(o options, k *controlPlane, out io.Writer) (figures []figure, 
 			if err := s.createOn(0, size.topic, 1); err != nil {
 				return err
 			}
-			l := rig.CostOfAByte(-1)
+			l := driver.CostOfAByte(-1)
 			l.Topic, l.Partitions, l.Producers, l.Consumers = size.topic, 1, 1, 0
-			if _, err := rig.NewDriver(l, s.brokers[0].address).Run(size.bytes); err != nil {
+			if _, err := driver.NewDriver(l, s.brokers[0].address).Run(size.bytes); err != nil {
 				return err
 			}
 			copied, err := s.copiedBy(size.topic, func() error { return s.Reassign(size.topic, 1, 1) })
@@ -64,8 +64,8 @@ func plannedMoves(o options, k *controlPlane, out io.Writer) (figures []figure, 
 }
 
 // timeMoves returns, sorted, the longest time between two acknowledgements in each move. The partition starts on node 1.
-func (s *brokerSet) timeMoves(topic string, moves int) (pauses rig.Latencies, err error) {
-	producer, err := rig.NewRouter(s.addresses())
+func (s *brokerSet) timeMoves(topic string, moves int) (pauses driver.Latencies, err error) {
+	producer, err := driver.NewRouter(s.addresses())
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 const (
@@ -114,11 +114,11 @@ func (c *topicCosts) notePeaks(s *brokerSet) error {
 // awaitServed returns when every broker names a leader for each topic.
 func (s *brokerSet) awaitServed(topics []string) error {
 	for _, broker := range s.brokers {
-		caller, err := rig.Dial(broker.address)
+		caller, err := driver.Dial(broker.address)
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(rig.AwaitLeaders(caller, topics), caller.Close()); err != nil {
+		if err := errors.Join(driver.AwaitLeaders(caller, topics), caller.Close()); err != nil {
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/bench/driver"
 	"kaas/bench/goals"
-	"kaas/bench/rig"
 )
 
 // testKafkaSettings are those with which the modules of Testcontainers shorten Kafka's start.
@@ -80,7 +80,7 @@ func startTestBroker(o options, side int) (*contender, error) {
 
 // measure reads the clock and the memory before the use closes its client.
 func (u firstUse) measure(ctx context.Context, broker *contender) (took time.Duration, resident int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
+	ctx, cancel := context.WithTimeout(ctx, driver.Patience)
 	defer cancel()
 	admin, err := impatientClient(broker.address)
 	if err != nil {
@@ -102,7 +102,7 @@ func (u firstUse) measure(ctx context.Context, broker *contender) (took time.Dur
 func impatientClient(address string, more ...kgo.Opt) (*kgo.Client, error) {
 	const pause = 10 * time.Millisecond
 	return kgo.NewClient(append(more, kgo.SeedBrokers(address), kgo.DefaultProduceTopic(firstTopic),
-		kgo.ProducerLinger(0), kgo.MetadataMinAge(pause), kgo.RequestRetries(int(rig.Patience/pause)),
+		kgo.ProducerLinger(0), kgo.MetadataMinAge(pause), kgo.RequestRetries(int(driver.Patience/pause)),
 		kgo.RetryBackoffFn(func(int) time.Duration { return pause }))...)
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 // The scenario "growth" does each job with 1,000 and with 10,000 topics or ACLs and compares
@@ -33,7 +33,7 @@ type growthRun struct {
 	figures  []figure
 	out      io.Writer
 	s        *subject
-	c        *rig.Caller
+	c        *driver.Caller
 }
 
 func growth(o options, out io.Writer) (figures []figure, err error) {
@@ -56,14 +56,14 @@ func growth(o options, out io.Writer) (figures []figure, err error) {
 }
 
 func (r *growthRun) withBroker(o options, run func() error, settings ...string) (err error) {
-	if r.s, err = startBroker(o, rig.CostOfAByte(1), settings...); err != nil {
+	if r.s, err = startBroker(o, driver.CostOfAByte(1), settings...); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(r.s.explain(err), r.s.close()) }()
 	if _, err := awaitReady(r.s); err != nil {
 		return err
 	}
-	if r.c, err = rig.Dial(r.s.address); err != nil {
+	if r.c, err = driver.Dial(r.s.address); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.c.Close()) }()
@@ -108,7 +108,7 @@ func (r *growthRun) measure(job growthJob, times int, work func(i int) error) er
 // awaitIdle returns when the broker has used less than a fiftieth of a processor for a
 // while. That while is longer than the broker waits before it looks at changed files.
 func (r *growthRun) awaitIdle() error {
-	for began := time.Now(); time.Since(began) < 2*rig.Patience; {
+	for began := time.Now(); time.Since(began) < 2*driver.Patience; {
 		if share, err := idleCPU(r.s, 200*time.Millisecond); err != nil || share < 2 {
 			return err
 		}
@@ -147,7 +147,7 @@ func (r *growthRun) topics() error {
 			return "apiVersion: kaas.io/v1alpha1\nkind: KafkaTopic\nmetadata:\n  name: " + name + "\nspec:\n  partitions: 1\n"
 		})
 		for i := 0; i < len(names) && err == nil; i += 100 {
-			err = rig.AwaitPartitions(r.c, names[i+99], 1)
+			err = driver.AwaitPartitions(r.c, names[i+99], 1)
 		}
 		return err
 	})
@@ -167,13 +167,13 @@ func (r *growthRun) topics() error {
 	if err := r.edits("one edit in one file", all, names[0], 1+growthEdits); err != nil {
 		return err
 	}
-	err = r.measure(growthJob{name: "the first write to each topic", unit: "topics"}, 1, func(int) error { return rig.ProduceToEach(r.c, names) })
+	err = r.measure(growthJob{name: "the first write to each topic", unit: "topics"}, 1, func(int) error { return driver.ProduceToEach(r.c, names) })
 	if err != nil {
 		return err
 	}
 	defer r.s.Kill() // a clean stop would sync each of the logs
 	return r.measure(growthJob{name: "a first write that creates its topic", unit: "topics"}, 100, func(i int) error {
-		return rig.FirstProduce(r.s.address, rig.Load{Topic: fmt.Sprint("new-", i), Partitions: 1, BatchBytes: 200, ValueBytes: 100, Acks: 1})
+		return driver.FirstProduce(r.s.address, driver.Load{Topic: fmt.Sprint("new-", i), Partitions: 1, BatchBytes: 200, ValueBytes: 100, Acks: 1})
 	})
 }
 
@@ -193,7 +193,7 @@ func (r *growthRun) restart(name string, meanwhile func() error) error {
 	}
 	r.record(growthJob{name: name, unit: "topics"}, milliseconds(used.Total))
 	r.figures = append(r.figures, newFigure(growthScenario, "kaas", fmt.Sprintf("exec to ready of %s, %s topics", name, r.sizeText), "s", "", []float64{ready.Seconds()}))
-	c, err := rig.Dial(r.s.address)
+	c, err := driver.Dial(r.s.address)
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func (r *growthRun) edits(name, path, topic string, partitions int) error {
 		if err := errors.Join(os.WriteFile(path+".new", []byte(text), 0o644), os.Rename(path+".new", path)); err != nil {
 			return err
 		}
-		return rig.AwaitPartitions(r.c, topic, next)
+		return driver.AwaitPartitions(r.c, topic, next)
 	})
 }
 
@@ -245,29 +245,29 @@ func (r *growthRun) acls() error {
 			"      - resource: {type: topic, name: first}\n        operations: [Write]\n"
 	})
 	if err == nil {
-		_, err = rig.AwaitACLs(r.c, "first", kmsg.ACLOperationWrite, len(users)+1)
+		_, err = driver.AwaitACLs(r.c, "first", kmsg.ACLOperationWrite, len(users)+1)
 	}
 	if err != nil {
 		return err
 	}
-	var spread, wide []rig.Grant
+	var spread, wide []driver.Grant
 	for i, topic := range numbered("topic", r.n) {
-		spread = append(spread, rig.Grant{User: users[i%len(users)], Topic: topic})
-		wide = append(wide, rig.Grant{User: "wide", Topic: topic})
+		spread = append(spread, driver.Grant{User: users[i%len(users)], Topic: topic})
+		wide = append(wide, driver.Grant{User: "wide", Topic: topic})
 	}
 	wide = wide[:r.n-singles-1] // a user has at most 10,000
 	for _, step := range []struct {
 		name   string
 		times  int
-		grants func(i int) []rig.Grant
+		grants func(i int) []driver.Grant
 	}{
-		{"one CreateAcls of all", 1, func(int) []rig.Grant { return spread }},
-		{"a CreateAcls of one", 100, func(i int) []rig.Grant { return []rig.Grant{{User: users[i], Topic: "more"}} }},
-		{"one CreateAcls of all for one user", 1, func(int) []rig.Grant { return wide }},
-		{"a CreateAcls of one for that user", singles, func(i int) []rig.Grant { return []rig.Grant{{User: "wide", Topic: fmt.Sprint("more-", i)}} }},
+		{"one CreateAcls of all", 1, func(int) []driver.Grant { return spread }},
+		{"a CreateAcls of one", 100, func(i int) []driver.Grant { return []driver.Grant{{User: users[i], Topic: "more"}} }},
+		{"one CreateAcls of all for one user", 1, func(int) []driver.Grant { return wide }},
+		{"a CreateAcls of one for that user", singles, func(i int) []driver.Grant { return []driver.Grant{{User: "wide", Topic: fmt.Sprint("more-", i)}} }},
 	} {
 		job := growthJob{name: step.name, unit: "ACLs"}
-		if err := r.measure(job, step.times, func(i int) error { return rig.CreateACLs(r.c, step.grants(i)) }); err != nil {
+		if err := r.measure(job, step.times, func(i int) error { return driver.CreateACLs(r.c, step.grants(i)) }); err != nil {
 			return err
 		}
 	}

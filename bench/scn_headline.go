@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
 )
@@ -17,15 +18,15 @@ type headlineContest struct {
 }
 
 // fourPartitions produces 64 KB batches with 10 in flight.
-func fourPartitions() rig.Load {
-	l := rig.CostOfAByte(-1)
+func fourPartitions() driver.Load {
+	l := driver.CostOfAByte(-1)
 	l.Partitions, l.Producers, l.Consumers = 4, 2, 0
 	return l
 }
 
 // smallRequests produces one 100-byte record per request, on a connection for each partition.
-func smallRequests() rig.Load {
-	l := rig.CostOfAByte(-1)
+func smallRequests() driver.Load {
+	l := driver.CostOfAByte(-1)
 	l.Partitions, l.Producers, l.Consumers = 100, 100, 0
 	l.BatchBytes, l.ValueBytes = 200, 100
 	return l
@@ -33,23 +34,23 @@ func smallRequests() rig.Load {
 
 // headlineContests use acks=all and leave flush.messages unset, so kaas syncs and Kafka does not.
 func headlineContests() []headlineContest {
-	sixteen := rig.CostOfAByte(-1)
+	sixteen := driver.CostOfAByte(-1)
 	sixteen.Consumers = 0
 	four := fourPartitions()
 	lz4, zstd := four, four
 	lz4.Codec, zstd.Codec = "lz4", "zstd"
 	hundred := sixteen
 	hundred.Partitions, hundred.Producers, hundred.BatchBytes = 100, 100, 16<<10
-	readers, backlog := rig.CostOfAByte(-1), rig.CostOfAByte(-1)
+	readers, backlog := driver.CostOfAByte(-1), driver.CostOfAByte(-1)
 	readers.FanOut, readers.Consumers = 8, 1
 	backlog.Consumers, backlog.MaxBytes = 2, 1<<20
 
-	of := func(name string, share float64, seconds int, l rig.Load) contest {
+	of := func(name string, share float64, seconds int, l driver.Load) contest {
 		return contest{name: name, defaults: true, bytes: share, seconds: seconds, load: l}
 	}
 	reread := of("backlog", 0.5, 30, backlog)
 	reread.drain, reread.rereads = true, 3
-	secure := of("tls-tail", 0.5, 30, rig.CostOfAByte(-1))
+	secure := of("tls-tail", 0.5, 30, driver.CostOfAByte(-1))
 	secure.tls = true
 	return []headlineContest{
 		{of("small-requests", 0.05, 80, smallRequests()), "one 100-byte record per request, 100 partitions and connections", rawFloor},
@@ -111,7 +112,7 @@ func (c headlineContest) rows(r contestRuns) []figure {
 		rows = append(rows, measure(goals.RequestsRate, "1/s", bout.requestsPerCPU).rows(c.name, c.floor)...)
 	}
 	for i := range rows {
-		rows[i] = rows[i].noting(r.caveat)
+		rows[i] = rows[i].WithNote(r.caveat)
 	}
 	return rows
 }
@@ -133,7 +134,7 @@ func diskBout(o options, loop rig.DiskLoop, bytes int64) (bout, error) {
 		return bout{}, err
 	}
 	run, err := loop.Run(bytes)
-	return bout{Outcome: rig.Outcome{Bytes: run.Bytes, Took: run.Took}, cpu: run.CPU, written: run.DeviceBytes}, err
+	return bout{Outcome: driver.Outcome{Bytes: run.Bytes, Took: run.Took}, cpu: run.CPU, written: run.DeviceBytes}, err
 }
 
 // cheaperRawLoop runs a contest on the raw loop, which syncs nothing. With consumers, its first run
@@ -182,14 +183,14 @@ func rawBout(o options, c contest, bytes int64, how string) (b bout, err error) 
 // has better and worse seconds.
 func ackLatency(h *headline, o options, out io.Writer) (figures []figure, err error) {
 	const scenario, batchBytes, length = "ack-latency", 1100, 1500 * time.Millisecond
-	var runs [2]func() (rig.Latencies, error)
+	var runs [2]func() (driver.Latencies, error)
 	for i, side := range present(h.sides) {
 		topic := newTopicName(scenario)
-		if err := enter(contest{defaults: true, load: rig.Load{Partitions: 1, BatchBytes: batchBytes, ValueBytes: 900}}, topic, side); err != nil {
+		if err := enter(contest{defaults: true, load: driver.Load{Partitions: 1, BatchBytes: batchBytes, ValueBytes: 900}}, topic, side); err != nil {
 			return nil, err
 		}
 		defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()
-		paced := &rig.Paced{Address: side.address, Frames: smallFrames(topic, 1, -1, batchBytes), Check: rig.ProduceAnswer(topic), Connections: 1, Rate: tailRate, WarmUp: length / 20, Length: length}
+		paced := &driver.Paced{Address: side.address, Frames: smallFrames(topic, 1, -1, batchBytes), Check: driver.ProduceAnswer(topic), Connections: 1, Rate: tailRate, WarmUp: length / 20, Length: length}
 		runs[i] = paced.Run
 	}
 	if err := o.memory.WarmSlow(256 << 20); err != nil {
@@ -200,7 +201,7 @@ func ackLatency(h *headline, o options, out io.Writer) (figures []figure, err er
 		// A closed loop reaches the compiler's thresholds much sooner than the paced one.
 		if warmUp, err = h.o.warmFor(scenario, kafka, out, func() (time.Duration, time.Duration, error) {
 			return kafka.process.Compiling(func() error {
-				_, err := rig.Timed(kafka.address, smallFrames(kafka.driver.Topic, 1, -1, batchBytes), rig.ProduceAnswer(kafka.driver.Topic), time.Second)
+				_, err := driver.Timed(kafka.address, smallFrames(kafka.driver.Topic, 1, -1, batchBytes), driver.ProduceAnswer(kafka.driver.Topic), time.Second)
 				return err
 			})
 		}); err != nil {
@@ -214,7 +215,7 @@ func ackLatency(h *headline, o options, out io.Writer) (figures []figure, err er
 		return nil, err
 	}
 	names := []string{kafkaRival, "kaas", diskFloor}
-	order := []func() (rig.Latencies, error){runs[1], runs[0], func() (rig.Latencies, error) { return rig.PacedSyncs(o.DataParent, batchBytes, tailRate, length) }}
+	order := []func() (driver.Latencies, error){runs[1], runs[0], func() (driver.Latencies, error) { return rig.PacedSyncs(o.DataParent, batchBytes, tailRate, length) }}
 	var found [3]quantiles
 	err = turns(2*o.Rounds, len(order), func(i int) error {
 		if order[i] == nil {

@@ -6,8 +6,8 @@ import (
 	"io"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/goals"
-	"kaas/bench/rig"
 )
 
 // heartbeatShape is a group of heartbeatCost. Its cost is compared with that of the shape at index base.
@@ -30,7 +30,7 @@ var heartbeatShapes = []heartbeatShape{
 func heartbeatCost(h *headline, o options, out io.Writer) (rows []figure, err error) {
 	const scenario = goals.ShareHeartbeats
 	beats, sides := max(o.Bytes/100_000, 1000), present(h.sides)
-	var groups [2][]*rig.HeartbeatGroup
+	var groups [2][]*driver.HeartbeatGroup
 	for i, side := range sides {
 		began := time.Now()
 		if groups[i], err = settleGroups(side); err != nil {
@@ -83,16 +83,16 @@ func heartbeatCost(h *headline, o options, out io.Writer) (rows []figure, err er
 	return h.noted(rows, warmUp), nil
 }
 
-func settleGroups(side *contender) (groups []*rig.HeartbeatGroup, err error) {
+func settleGroups(side *contender) (groups []*driver.HeartbeatGroup, err error) {
 	topics := map[int]string{}
 	for _, shape := range heartbeatShapes {
 		if topics[shape.partitions] == "" {
 			topics[shape.partitions] = fmt.Sprint("partitions-", shape.partitions)
-			if err := enter(contest{defaults: true, load: rig.Load{Partitions: shape.partitions, BatchBytes: 200, ValueBytes: 100}}, topics[shape.partitions], side); err != nil {
+			if err := enter(contest{defaults: true, load: driver.Load{Partitions: shape.partitions, BatchBytes: 200, ValueBytes: 100}}, topics[shape.partitions], side); err != nil {
 				return nil, err
 			}
 		}
-		g := &rig.HeartbeatGroup{Address: side.address, Topic: topics[shape.partitions], Members: shape.members, Subtopologies: shape.subtopologies,
+		g := &driver.HeartbeatGroup{Address: side.address, Topic: topics[shape.partitions], Members: shape.members, Subtopologies: shape.subtopologies,
 			Name: fmt.Sprintf("share-%d-members-%d-partitions", shape.members, shape.partitions)}
 		if g.Subtopologies > 0 {
 			g.Name = fmt.Sprintf("streams-%d-members-%d-tasks", shape.members, shape.partitions*shape.subtopologies)

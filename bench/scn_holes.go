@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
@@ -15,7 +16,7 @@ const (
 
 // backlogWithHoles reads a backlog of which a few pages were evicted, as on a host that reclaims idle memory.
 func backlogWithHoles(o options, out io.Writer) (figures []figure, err error) {
-	l := rig.CostOfAByte(1)
+	l := driver.CostOfAByte(1)
 	l.Consumers, l.MaxPartitionBytes, l.MaxBytes = 2, 1<<20, 1<<20
 	sides := []side{{"kaas", startKaas(neverFlush), 1}, {rawSide + rawSendfile, startRaw(rawSendfile), 1}}
 	subjects, err := startAll(o, l, sides...)
@@ -24,7 +25,7 @@ func backlogWithHoles(o options, out io.Writer) (figures []figure, err error) {
 	}
 	defer func() { err = errors.Join(err, closeAll(subjects)) }()
 	for _, s := range subjects {
-		kept, err := s.driver.Backlog(2*o.Bytes, s.dir)
+		kept, err := rig.KeepBacklog(s.driver, 2*o.Bytes, s.dir)
 		if err := errors.Join(err, kept.Release(), rig.SyncVolume(s.dir)); err != nil {
 			return nil, s.explain(err)
 		}
@@ -36,7 +37,7 @@ func backlogWithHoles(o options, out io.Writer) (figures []figure, err error) {
 		if err != nil {
 			return s.explain(err)
 		}
-		var moved rig.Outcome
+		var moved driver.Outcome
 		cpu, err := cpuOf(s, func() (err error) { moved, err = s.driver.Reread(); return err })
 		costs[i] = append(costs[i], cpu/(float64(moved.Bytes)/1e9))
 		fmt.Fprintf(out, "%-24s %-14s %6.3f CPU s/GB with %.3f %% evicted\n", holesScenario, sides[i].name, costs[i][len(costs[i])-1], 100*missing)

@@ -11,11 +11,11 @@ import (
 	"sync"
 	"time"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 // idleLoad is for a broker whose driver is not used.
-var idleLoad = rig.Load{Partitions: 1, BatchBytes: 100, ValueBytes: 10}
+var idleLoad = driver.Load{Partitions: 1, BatchBytes: 100, ValueBytes: 10}
 
 // applyToServed times kubectl apply until the broker leads every topic. The reference is the same
 // apply in a namespace that nobody watches, so the operator's load does not lengthen it.
@@ -81,7 +81,7 @@ func (k *controlPlane) timeServed(o options, topics []string, apply func(string)
 		return 0, 0, err
 	}
 	defer func() { err = errors.Join(broker.explain(err), broker.close()) }()
-	caller, err := rig.Dial(broker.address)
+	caller, err := driver.Dial(broker.address)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -91,11 +91,11 @@ func (k *controlPlane) timeServed(o options, topics []string, apply func(string)
 		return 0, 0, err
 	}
 	applied = time.Since(begin).Seconds()
-	if err := rig.AwaitLeaders(caller, topics); err != nil {
+	if err := driver.AwaitLeaders(caller, topics); err != nil {
 		return 0, 0, err
 	}
 	served = time.Since(begin).Seconds()
-	return applied, served, rig.ProduceToEach(caller, topics) // checks what Metadata says
+	return applied, served, driver.ProduceToEach(caller, topics) // checks what Metadata says
 }
 
 // operatorMemory measures an idle operator, one that has just reconciled many new topics, and

@@ -7,13 +7,14 @@ import (
 	"path/filepath"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
 // quantiles collects p50, p99 and p99.9 of runs, in milliseconds.
 type quantiles struct{ p50, p99, p999 []float64 }
 
-func (q *quantiles) add(l rig.Latencies) {
+func (q *quantiles) add(l driver.Latencies) {
 	q.p50, q.p99, q.p999 = append(q.p50, l.At(0.5)), append(q.p99, l.At(0.99)), append(q.p999, l.At(0.999))
 }
 
@@ -21,15 +22,15 @@ func (q *quantiles) figures(scenario, side, what string) []figure {
 	return []figure{newFigure(scenario, side, what+" p50", "ms", "", q.p50), newFigure(scenario, side, what+" p99", "ms", "", q.p99), newFigure(scenario, side, what+" p99.9", "ms", "", q.p999)}
 }
 
-func sayLatency(out io.Writer, scenario, side string, l rig.Latencies) {
+func sayLatency(out io.Writer, scenario, side string, l driver.Latencies) {
 	fmt.Fprintf(out, "%-24s %-22s %7d answers, p50 %.3f p99 %.3f p99.9 %.3f ms\n", scenario, side, len(l), l.At(0.5), l.At(0.99), l.At(0.999))
 }
 
 const tailRate = 1000
 
 // pacedTail is 1,000 records of 1 KB a second, each a request, at intended times.
-func pacedTail(address, topic string, length time.Duration) *rig.Paced {
-	return &rig.Paced{Address: address, Frames: smallFrames(topic, 1, 1, 1100), Check: rig.ProduceAnswer(topic), Connections: 1, Rate: tailRate, WarmUp: time.Second, Length: length}
+func pacedTail(address, topic string, length time.Duration) *driver.Paced {
+	return &driver.Paced{Address: address, Frames: smallFrames(topic, 1, 1, 1100), Check: driver.ProduceAnswer(topic), Connections: 1, Rate: tailRate, WarmUp: time.Second, Length: length}
 }
 
 const trickleBytes = 100e6 // a second
@@ -46,7 +47,7 @@ type tailRun struct {
 // broker that has a cold backfill, readers that never read and idle polls.
 func tailLatency(o options, out io.Writer) (figures []figure, err error) {
 	const scenario, length = "tail", 6 * time.Second
-	l := rig.Load{Topic: "tail", Partitions: 1, BatchBytes: 1100, ValueBytes: 900}
+	l := driver.Load{Topic: "tail", Partitions: 1, BatchBytes: 1100, ValueBytes: 900}
 	quiet, raw := side{"kaas", startKaas(neverFlush), 1}, side{rawSide + rawSendfile, startRaw(rawSendfile), 1}
 	subjects, err := startAll(o, l, raw, quiet, quiet)
 	if err != nil {
@@ -71,7 +72,7 @@ func tailLatency(o options, out io.Writer) (figures []figure, err error) {
 		if r.follow {
 			p.Follow, p.Next = "tail", sent[r.subject]
 		}
-		var latencies rig.Latencies
+		var latencies driver.Latencies
 		err := o.Meter.during(func() (err error) {
 			if r.troubled {
 				var read int64
@@ -133,13 +134,13 @@ func tailFigures(scenario string, runs []tailRun, cold int64) (figures []figure)
 // fillCold writes a backlog, and starts the broker again with none of it in
 // memory: pages that are mapped cannot be dropped.
 func fillCold(s *subject, bytes int64) error {
-	l := rig.CostOfAByte(1)
+	l := driver.CostOfAByte(1)
 	l.Topic, l.Partitions, l.Producers, l.Consumers = "old", 1, 1, 0
-	d := rig.NewDriver(l, s.address)
+	d := driver.NewDriver(l, s.address)
 	if err := d.CreateTopic([][2]string{{"flush.messages", neverFlush}}); err != nil {
 		return err
 	}
-	idle := rig.NewDriver(rig.Load{Topic: "still", Partitions: 1000, BatchBytes: 200, ValueBytes: 100}, s.address)
+	idle := driver.NewDriver(driver.Load{Topic: "still", Partitions: 1000, BatchBytes: 200, ValueBytes: 100}, s.address)
 	if err := idle.CreateTopic(nil); err != nil {
 		return err
 	}
@@ -154,20 +155,20 @@ func fillCold(s *subject, bytes int64) error {
 }
 
 // amongTrouble runs the paced load while others misuse the broker.
-func amongTrouble(p *rig.Paced, s *subject, from *int64) (latencies rig.Latencies, cold int64, err error) {
-	polls, err := rig.StartPolls(s.address, "still", 1000, 1000, 60_000)
+func amongTrouble(p *driver.Paced, s *subject, from *int64) (latencies driver.Latencies, cold int64, err error) {
+	polls, err := driver.StartPolls(s.address, "still", 1000, 1000, 60_000)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer func() { err = errors.Join(err, polls.Close()) }()
-	deaf, err := rig.StartDeaf(s.address, "old", 1, 8)
+	deaf, err := driver.StartDeaf(s.address, "old", 1, 8)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer func() { err = errors.Join(err, deaf.Close()) }()
 	stop, done := make(chan struct{}), make(chan error, 1)
 	go func() {
-		read, err := rig.Trickle(s.address, "old", 0, trickleBytes, from, stop)
+		read, err := driver.Trickle(s.address, "old", 0, trickleBytes, from, stop)
 		cold = read
 		done <- err
 	}()

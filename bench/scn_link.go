@@ -11,7 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/bench/internal/linkrows"
+	"kaas/bench/driver"
+	"kaas/bench/goals"
 	"kaas/bench/rig"
 )
 
@@ -20,20 +21,20 @@ const linkGroup = "link"
 // linkScenarios have a delay between the broker and its clients. They need root.
 func linkScenarios() []scenario {
 	return []scenario{
-		{linkrows.Consumers, "one consumer catches up at 2, 10 and 30 ms, against tuned Kafka", 60, 0, acrossLink(catchingUp(
+		{goals.LinkConsumers, "one consumer catches up at 2, 10 and 30 ms, against tuned Kafka", 60, 0, acrossLink(catchingUp(
 			catchUp{"franz-go", 2 * time.Millisecond, 1, readWithFranz},
 			catchUp{"librdkafka", 10 * time.Millisecond, 0.8, readWithKcat},
 			catchUp{"franz-go", 30 * time.Millisecond, 0.5, readWithFranz}))},
-		{linkrows.TLS, "the same over TLS at 2 and 70 ms", 70, 0, acrossLink(catchingUp(
+		{goals.LinkTLS, "the same over TLS at 2 and 70 ms", 70, 0, acrossLink(catchingUp(
 			catchUp{"franz-go", 2 * time.Millisecond, 1, readWithFranzOverTLS},
 			catchUp{"franz-go", 70 * time.Millisecond, 0.3, readWithFranzOverTLS}))},
-		{linkrows.Producers, "100 producers and a broker of 1 GiB at 2 and 70 ms, against tuned Kafka", 100, 0, acrossLink(distantProducers)},
-		{linkrows.Standby, "a standby catches up at 30 ms, from a source with its defaults and from a tuned one", 50, 0, distantStandby},
+		{goals.LinkProducers, "100 producers and a broker of 1 GiB at 2 and 70 ms, against tuned Kafka", 100, 0, acrossLink(distantProducers)},
+		{goals.LinkStandby, "a standby catches up at 30 ms, from a source with its defaults and from a tuned one", 50, 0, distantStandby},
 	}
 }
 
 // linkBacklog writes what the consumers read.
-var linkBacklog = rig.Load{Partitions: 16, Producers: 4, InFlight: 5, Acks: 1, BatchBytes: 64 << 10, ValueBytes: 1 << 10}
+var linkBacklog = driver.Load{Partitions: 16, Producers: 4, InFlight: 5, Acks: 1, BatchBytes: 64 << 10, ValueBytes: 1 << 10}
 
 // catchUp is a new client that reads a backlog from its start.
 type catchUp struct {
@@ -51,7 +52,7 @@ func catchingUp(loads ...catchUp) func(linkSides, options, io.Writer) ([]figure,
 		measure := func(c catchUp, side *contender) (float64, error) {
 			// A tenth stays unread, because the backlog also counts the framing of its records.
 			records := max(int(0.9*c.part*float64(o.Bytes))/linkBacklog.ValueBytes, 1)
-			ctx, cancel := context.WithTimeout(o.ctx, rig.Patience)
+			ctx, cancel := context.WithTimeout(o.ctx, driver.Patience)
 			defer cancel()
 			began := time.Now()
 			err := c.read(ctx, s, side, records)
@@ -130,7 +131,7 @@ func readWithKcat(ctx context.Context, s linkSides, side *contender, records int
 // distantProducers gives each producer the same number of bytes, so the slowest one sets the rate.
 // Nothing is synced, so that the disk does not.
 func distantProducers(s linkSides, o options, out io.Writer) (figures []figure, err error) {
-	load := rig.Load{Partitions: 100, Producers: 100, InFlight: 5, Acks: 1, BatchBytes: 256 << 10, ValueBytes: 1 << 10}
+	load := driver.Load{Partitions: 100, Producers: 100, InFlight: 5, Acks: 1, BatchBytes: 256 << 10, ValueBytes: 1 << 10}
 	produce := func(side *contender) (rate float64, err error) {
 		err = s.link.Server.Do(func() error {
 			return enter(contest{load: load}, newTopicName(linkGroup), side)

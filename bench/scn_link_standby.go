@@ -6,8 +6,8 @@ import (
 	"io"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/goals"
-	"kaas/bench/internal/linkrows"
 	"kaas/bench/rig"
 	"kaas/internal/testkit/delaylink"
 )
@@ -17,9 +17,9 @@ const standbyRoundTrip = 30 * time.Millisecond
 // distantStandby copies a backlog from a kaas at the other end of a link. The second source lets the
 // kernel size its buffers.
 func distantStandby(o options, out io.Writer) (figures []figure, err error) {
-	scenario := fmt.Sprintf("%s, %d ms", linkrows.Standby, standbyRoundTrip.Milliseconds())
+	scenario := fmt.Sprintf("%s, %d ms", goals.LinkStandby, standbyRoundTrip.Milliseconds())
 	err = withLink(standbyRoundTrip, func(link *delaylink.Link) (err error) {
-		names := [2]string{"kaas", linkrows.TunedKaasSide}
+		names := [2]string{"kaas", goals.TunedKaasSide}
 		var sources []*subject
 		defer func() { err = errors.Join(err, closeAll(sources)) }()
 		for i, settings := range [2][]string{nil, tunedSockets} {
@@ -40,7 +40,7 @@ func distantStandby(o options, out io.Writer) (figures []figure, err error) {
 			return nil
 		})
 		if err == nil {
-			figures = mirrorRows(scenario, linkrows.TunedKaasSide, goals.Throughput, "MB/s", rates)
+			figures = mirrorRows(scenario, goals.TunedKaasSide, goals.Throughput, "MB/s", rates)
 		}
 		return err
 	})
@@ -75,7 +75,7 @@ func catchUpWith(o options, end *delaylink.End, source *subject) (rate float64, 
 		return 0, err
 	}
 	await := func(broker *subject, records int64) (int64, error) {
-		return rig.AwaitRecords(broker.address, mirrorTopic, linkBacklog.Partitions, records, 5*time.Millisecond)
+		return driver.AwaitRecords(broker.address, mirrorTopic, linkBacklog.Partitions, records, 5*time.Millisecond)
 	}
 	err = end.Do(func() (err error) {
 		all, err := await(source, 1)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/generator"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
@@ -14,7 +15,7 @@ import (
 const mirrorGroup = "mirror"
 
 func mirrorScenarios() []scenario {
-	backlog := rig.CostOfAByte(-1)
+	backlog := driver.CostOfAByte(-1)
 	backlog.Consumers = 0
 	wide := backlog
 	wide.Partitions = 100

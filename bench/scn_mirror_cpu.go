@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/generator"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
@@ -119,7 +120,7 @@ func mirrorMakerBout(m *mirrorMaker, backlogBytes int64) (b bout, err error) {
 	ends := m.source.contents.Ends
 	all := ends.Records()
 	err = m.withConnector(func(topic string) error {
-		early, err := rig.AwaitRecords(m.receiver.address, topic, len(ends), 1, pause)
+		early, err := driver.AwaitRecords(m.receiver.address, topic, len(ends), 1, pause)
 		if err != nil {
 			return err
 		}
@@ -128,7 +129,7 @@ func mirrorMakerBout(m *mirrorMaker, backlogBytes int64) (b bout, err error) {
 		}
 		b.Bytes = int64(float64(backlogBytes) * float64(all-early) / float64(all))
 		b.compilers, b.cpu, err = cpuOfAll([]*rig.Process{m.Process, m.receiver.Process}, func() error {
-			_, err := rig.AwaitRecords(m.receiver.address, topic, len(ends), all, pause)
+			_, err := driver.AwaitRecords(m.receiver.address, topic, len(ends), all, pause)
 			return err
 		})
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
@@ -26,7 +27,7 @@ func onNetworkVolume(o options, k *controlPlane, out io.Writer) (figures []figur
 				figures, err = networkLoads(o, []*fleet{s.fleet()}, out)
 				return err
 			}
-			return withKafkaCluster(o, 1, []string{"log.flush.interval.messages=1"}, func(kafka *fleet, _ *rig.Router) error {
+			return withKafkaCluster(o, 1, []string{"log.flush.interval.messages=1"}, func(kafka *fleet, _ *driver.Router) error {
 				warmUp, err := kafka.warmKafka(networkScenario, fleetLoad(1), o.Bytes, o.Headline.WarmUp)
 				if err != nil {
 					return err
@@ -42,12 +43,12 @@ func onNetworkVolume(o options, k *controlPlane, out io.Writer) (figures []figur
 
 func networkLoads(o options, sides []*fleet, out io.Writer) (figures []figure, err error) {
 	l := fleetLoad(0)
-	write := func(tail bool) func() (rig.Outcome, error) {
-		return func() (rig.Outcome, error) {
-			return inParallel(func(node int) (rig.Outcome, error) {
+	write := func(tail bool) func() (driver.Outcome, error) {
+		return func() (driver.Outcome, error) {
+			return inParallel(func(node int) (driver.Outcome, error) {
 				loop := rig.DiskLoop{Dir: o.network.mounts[node], Files: l.Partitions, InFlightBytes: int64(l.Producers * l.InFlight * l.BatchBytes), Tail: tail}
 				run, err := loop.Run(o.Bytes / clusterSize)
-				return rig.Outcome{Bytes: run.Bytes}, err
+				return driver.Outcome{Bytes: run.Bytes}, err
 			})
 		}
 	}
@@ -57,11 +58,11 @@ func networkLoads(o options, sides []*fleet, out io.Writer) (figures []figure, e
 		consumers int
 		first     int64 // bytes that are produced before the runs
 		run       func(*fleet) (bout, error)
-		floor     func() (rig.Outcome, error)
+		floor     func() (driver.Outcome, error)
 	}{
 		{"produce", 0, o.Bytes / 4, produce, write(false)},
 		{"tail", 1, o.Bytes / 4, produce, write(true)},
-		{"backlog", 1, o.Bytes, o.network.rereadCold, func() (rig.Outcome, error) { return o.network.readCold(o.Bytes) }},
+		{"backlog", 1, o.Bytes, o.network.rereadCold, func() (driver.Outcome, error) { return o.network.readCold(o.Bytes) }},
 	} {
 		for _, side := range sides {
 			if err := side.createTopics(fleetLoad(load.consumers)); err != nil {
@@ -116,20 +117,20 @@ func (v *networkVolume) rereadCold(f *fleet) (bout, error) {
 			return bout{}, err
 		}
 	}
-	return f.onEach((*rig.Driver).Reread)
+	return f.onEach((*driver.Driver).Reread)
 }
 
 // readCold reads one new file through each mount.
-func (v *networkVolume) readCold(bytes int64) (_ rig.Outcome, err error) {
+func (v *networkVolume) readCold(bytes int64) (_ driver.Outcome, err error) {
 	name := newTopicName("plain")
 	path := filepath.Join(v.export, name)
 	if err := os.WriteFile(path, make([]byte, bytes/clusterSize), 0o644); err != nil {
-		return rig.Outcome{}, err
+		return driver.Outcome{}, err
 	}
 	defer func() { err = errors.Join(err, os.Remove(path)) }()
-	return inParallel(func(node int) (rig.Outcome, error) {
+	return inParallel(func(node int) (driver.Outcome, error) {
 		read, err := readAllFiles(filepath.Join(v.mounts[node], name))
-		return rig.Outcome{Bytes: read}, err
+		return driver.Outcome{Bytes: read}, err
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/goals"
-	"kaas/bench/rig"
 )
 
 const perfScenario, perfRecordBytes = "perf-tools", 1000
@@ -54,7 +54,7 @@ func perfTools(h *headline, o options, out io.Writer) ([]figure, error) {
 // runPerfTools runs the producer and then the consumer on a new topic with one partition.
 func (h *headline) runPerfTools(o options, side *contender, records int64) (bouts [2]bout, err error) {
 	topic := newTopicName(perfScenario)
-	if err := enter(contest{defaults: true, load: rig.Load{Partitions: 1, BatchBytes: 200, ValueBytes: 100}}, topic, side); err != nil {
+	if err := enter(contest{defaults: true, load: driver.Load{Partitions: 1, BatchBytes: 200, ValueBytes: 100}}, topic, side); err != nil {
 		return bouts, err
 	}
 	defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()

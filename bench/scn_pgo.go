@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 // pgoStarts is the number of processes per build and round. Two processes of one binary differ by
@@ -26,7 +26,7 @@ func profileGain(o options, out io.Writer) (figures []figure, err error) {
 	if _, err := os.Stat(o.WithoutProfile); err != nil {
 		return nil, fmt.Errorf("--without-profile: %w; make bench ROWS=pgo builds it", err)
 	}
-	small := rig.Load{Partitions: 16, Producers: 16, InFlight: 5, Acks: 1, BatchBytes: 200, ValueBytes: 100}
+	small := driver.Load{Partitions: 16, Producers: 16, InFlight: 5, Acks: 1, BatchBytes: 200, ValueBytes: 100}
 	loads := []struct {
 		name, note string
 		contest
@@ -62,7 +62,7 @@ func withInterval(f figure) []figure {
 	low, high := bootstrap(f.Values, 0.95)
 	interval := f
 	interval.Name, interval.Low, interval.High = f.Name+", 95 % interval", low, high
-	return []figure{f, interval.noting("min and max are the bootstrap interval of the median")}
+	return []figure{f, interval.WithNote("min and max are the bootstrap interval of the median")}
 }
 
 // withBuilds runs work on new processes of the builds with and without the profile.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 // recovery kills a broker that has written a lot and forced nothing, and
@@ -15,7 +15,7 @@ func recovery(o options, out io.Writer) (figures []figure, err error) {
 	if err := o.memory.Warm(o.RecoveryBytes + 512<<20); err != nil {
 		return nil, err
 	}
-	l := rig.CostOfAByte(1)
+	l := driver.CostOfAByte(1)
 	l.Consumers = 0
 	s, err := startKaas(neverFlush)(o, l)
 	if err != nil {

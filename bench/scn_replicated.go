@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/bench/driver"
 	"kaas/bench/goals"
-	"kaas/bench/rig"
 )
 
 const replicatedScenario = "three-brokers"
@@ -34,8 +34,8 @@ func threeBrokers(o options, out io.Writer) ([]figure, error) {
 	}
 	return onKubernetes(func(o options, k *controlPlane, out io.Writer) (figures []figure, err error) {
 		err = withBrokers(o, k, func(s *brokerSet) error {
-			return withKafkaCluster(o, clusterSize, []string{"min.insync.replicas=2"}, func(kafka *fleet, router *rig.Router) error {
-				figures, err = compareClusters(o, [2]*fleet{s.fleet(), kafka}, [2]*rig.Router{s.Router, router}, out)
+			return withKafkaCluster(o, clusterSize, []string{"min.insync.replicas=2"}, func(kafka *fleet, router *driver.Router) error {
+				figures, err = compareClusters(o, [2]*fleet{s.fleet(), kafka}, [2]*driver.Router{s.Router, router}, out)
 				return err
 			})
 		})
@@ -43,7 +43,7 @@ func threeBrokers(o options, out io.Writer) ([]figure, error) {
 	})(o, out)
 }
 
-func compareClusters(o options, sides [2]*fleet, routers [2]*rig.Router, out io.Writer) ([]figure, error) {
+func compareClusters(o options, sides [2]*fleet, routers [2]*driver.Router, out io.Writer) ([]figure, error) {
 	load := fleetLoad(1)
 	warmUp, err := sides[1].warmKafka(replicatedScenario, load, o.Bytes/2, o.Headline.WarmUp+o.Headline.RowWarmUp)
 	if err != nil {

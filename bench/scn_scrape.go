@@ -9,14 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 const scrapedPartitions = 10_000
 
 // commitEverywhere commits one offset in every partition for a group without members.
 func commitEverywhere(address, topic string, partitions int, offset int64) (err error) {
-	caller, err := rig.Dial(address)
+	caller, err := driver.Dial(address)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func commitEverywhere(address, topic string, partitions int, offset int64) (err 
 			return err
 		}
 		err = kerr.ErrorForCode(response.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
-		if !kerr.IsRetriable(err) || time.Since(began) > rig.Patience {
+		if !kerr.IsRetriable(err) || time.Since(began) > driver.Patience {
 			return err
 		}
 	}
@@ -46,7 +46,7 @@ func commitEverywhere(address, topic string, partitions int, offset int64) (err 
 // scrapeCost measures scrapes of a broker with a group that is behind in each of 10,000 partitions.
 func scrapeCost(o options, _ io.Writer) (figures []figure, err error) {
 	const scenario, topic, batches = "scrape", "many", 3
-	s, err := startKaas(neverFlush)(o, rig.Load{Topic: topic, Partitions: scrapedPartitions, BatchBytes: 1024, ValueBytes: 900})
+	s, err := startKaas(neverFlush)(o, driver.Load{Topic: topic, Partitions: scrapedPartitions, BatchBytes: 1024, ValueBytes: 900})
 	if err != nil {
 		return nil, err
 	}
@@ -89,9 +89,9 @@ func scrapeCost(o options, _ io.Writer) (figures []figure, err error) {
 
 // spread keeps 40 requests in flight on 10 connections, spread over all
 // partitions of a topic.
-func spread(address, topic string, partitions int) *rig.Storm {
+func spread(address, topic string, partitions int) *driver.Storm {
 	all := smallFrames(topic, partitions, 1, 1024)
-	return &rig.Storm{Address: address, Connections: 10, InFlight: 4, Check: rig.ProduceAnswer(topic), Frames: func(connection int) (mine [][]byte) {
+	return &driver.Storm{Address: address, Connections: 10, InFlight: 4, Check: driver.ProduceAnswer(topic), Frames: func(connection int) (mine [][]byte) {
 		for i := connection; i < len(all); i += 10 {
 			mine = append(mine, all[i])
 		}

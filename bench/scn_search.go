@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
@@ -28,7 +29,7 @@ func searchSpeed(o options, out io.Writer) (figures []figure, err error) {
 	if _, err := exec.LookPath("kcat"); err != nil {
 		return nil, fmt.Errorf("this scenario compares with kcat: %w", err)
 	}
-	s, err := startKaas("1", "http.console.messages.enable=true", "num.partitions=6")(o, rig.Load{Topic: "live", Partitions: 1, BatchBytes: 1100, ValueBytes: 900})
+	s, err := startKaas("1", "http.console.messages.enable=true", "num.partitions=6")(o, driver.Load{Topic: "live", Partitions: 1, BatchBytes: 1100, ValueBytes: 900})
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +89,7 @@ func writeHaystack(o options, s *subject, size int64) error {
 }
 
 func produceBesideSearch(o options, s *subject, out io.Writer) ([]figure, error) {
-	live := rig.Paced{Address: s.address, Frames: smallFrames("live", 1, -1, 1100), Check: rig.ProduceAnswer("live"), Connections: 1, Rate: tailRate, Length: 15 * time.Second}
+	live := driver.Paced{Address: s.address, Frames: smallFrames("live", 1, -1, 1100), Check: driver.ProduceAnswer("live"), Connections: 1, Rate: tailRate, Length: 15 * time.Second}
 	if _, err := live.Run(); err != nil { // until the commit journal has its size
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
 )
@@ -134,8 +135,8 @@ func (q *quantity) add(side int, value float64) {
 
 // writeShareBacklog gives each side one partition with batches as a Java producer makes them.
 func writeShareBacklog(sides [2]*contender, bytes int64) (records int64, err error) {
-	load := rig.Load{Partitions: 1, Producers: 1, InFlight: 5, Acks: 1, BatchBytes: 16 << 10, ValueBytes: perfRecordBytes}
-	batch, perBatch := rig.MakeBatch(rand.New(rand.NewPCG(1, 2)), load.BatchBytes, load.ValueBytes)
+	load := driver.Load{Partitions: 1, Producers: 1, InFlight: 5, Acks: 1, BatchBytes: 16 << 10, ValueBytes: perfRecordBytes}
+	batch, perBatch := driver.MakeBatch(rand.New(rand.NewPCG(1, 2)), load.BatchBytes, load.ValueBytes)
 	batches := max(bytes/int64(len(batch)), 1)
 	for _, side := range sides {
 		if err := enter(contest{defaults: true, load: load}, newTopicName(shareScenario), side); err != nil {
@@ -151,13 +152,13 @@ func writeShareBacklog(sides [2]*contender, bytes int64) (records int64, err err
 func (h *headline) runSharePerf(o options, side *contender, records int64, consumers int) (r shareRun, err error) {
 	group := newTopicName("group")
 	tool, err := filepath.Abs(filepath.Join(filepath.Dir(h.o.Launcher), "tool"))
-	if err := errors.Join(err, rig.StartShareGroup(side.address, group, side.driver.Topic), settle(h.sides)); err != nil {
+	if err := errors.Join(err, driver.StartShareGroup(side.address, group, side.driver.Topic), settle(h.sides)); err != nil {
 		return r, err
 	}
-	ctx, cancel := context.WithTimeout(o.ctx, 2*rig.Patience)
+	ctx, cancel := context.WithTimeout(o.ctx, 2*driver.Patience)
 	defer cancel()
 	command := exec.CommandContext(ctx, tool, "kafka-share-consumer-perf-test", "--bootstrap-server", side.address, "--topic", side.driver.Topic,
-		"--group", group, "--num-records", fmt.Sprint(records), "--threads", fmt.Sprint(consumers), "--timeout", fmt.Sprint(rig.Patience.Milliseconds()))
+		"--group", group, "--num-records", fmt.Sprint(records), "--threads", fmt.Sprint(consumers), "--timeout", fmt.Sprint(driver.Patience.Milliseconds()))
 	var output []byte
 	r.compilers, r.cpu, err = side.process.Compiling(func() (err error) { output, err = command.CombinedOutput(); return err })
 	if err != nil {

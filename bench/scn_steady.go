@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/generator"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
@@ -66,7 +67,7 @@ func steady(h *headline, o options, out io.Writer) (figures []figure, err error)
 	sides, topic := present(h.sides), newTopicName(steadyScenario)
 	run := func(side *contender) (bout, float64, error) { return steadyBout(o, side.address, topic, side.process) }
 	for _, side := range sides {
-		if err := enter(contest{defaults: true, load: rig.Load{Partitions: steadyPartitions, BatchBytes: 200, ValueBytes: 100}}, topic, side); err != nil {
+		if err := enter(contest{defaults: true, load: driver.Load{Partitions: steadyPartitions, BatchBytes: 200, ValueBytes: 100}}, topic, side); err != nil {
 			return nil, err
 		}
 		defer func() { err = errors.Join(err, side.driver.DeleteTopic()) }()

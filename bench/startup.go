@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 // startUp measures from exec to the first accepted connection and to the
@@ -18,7 +18,7 @@ func startUp(o options, out io.Writer) ([]figure, error) {
 		if err := o.memory.Warm(256 << 20); err != nil {
 			return nil, err
 		}
-		l := rig.Load{Topic: "first", Partitions: 1, BatchBytes: 1 << 10, ValueBytes: 100, Acks: -1}
+		l := driver.Load{Topic: "first", Partitions: 1, BatchBytes: 1 << 10, ValueBytes: 100, Acks: -1}
 		s, err := startBroker(o, l)
 		if err != nil {
 			return nil, err
@@ -27,7 +27,7 @@ func startUp(o options, out io.Writer) ([]figure, error) {
 		took, err := awaitReady(s)
 		ready = append(ready, milliseconds(took))
 		if err == nil {
-			err = rig.FirstProduce(s.address, l)
+			err = driver.FirstProduce(s.address, l)
 		}
 		acknowledged = append(acknowledged, milliseconds(time.Since(s.Started)))
 		if err == nil {

@@ -11,13 +11,14 @@ import (
 	"sync"
 	"time"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
 // side is one of the things that a scenario measures with the same load.
 type side struct {
 	name  string
-	start func(o options, l rig.Load) (*subject, error)
+	start func(o options, l driver.Load) (*subject, error)
 	acks  int16
 }
 
@@ -28,7 +29,7 @@ type subject struct {
 	httpAddress string // empty for loops
 	dir         string
 	arguments   []string
-	driver      *rig.Driver
+	driver      *driver.Driver
 	children    *children
 	meter       *meter
 	operator    *subject // of a broker in cluster mode
@@ -104,7 +105,7 @@ func (c *children) kill() {
 // likes. The raw loop does the same, so this is the like-for-like side.
 const neverFlush = "9223372036854775807"
 
-func startBroker(o options, l rig.Load, settings ...string) (*subject, error) {
+func startBroker(o options, l driver.Load, settings ...string) (*subject, error) {
 	dir, err := os.MkdirTemp(o.DataParent, "kaas-bench-")
 	if err != nil {
 		return nil, err
@@ -131,13 +132,13 @@ func startBroker(o options, l rig.Load, settings ...string) (*subject, error) {
 	if err := s.again(); err != nil {
 		return fail(err)
 	}
-	s.driver = rig.NewDriver(l, s.address)
+	s.driver = driver.NewDriver(l, s.address)
 	s.driver.TLS = secure
 	return s, nil
 }
 
-func startKaas(flushMessages string, settings ...string) func(options, rig.Load) (*subject, error) {
-	return func(o options, l rig.Load) (*subject, error) {
+func startKaas(flushMessages string, settings ...string) func(options, driver.Load) (*subject, error) {
+	return func(o options, l driver.Load) (*subject, error) {
 		s, err := startBroker(o, l, settings...)
 		if err != nil {
 			return nil, err
@@ -150,7 +151,7 @@ func startKaas(flushMessages string, settings ...string) func(options, rig.Load)
 }
 
 // startRawLoop starts the raw loop, which is a command of this program.
-func startRawLoop(o options, l rig.Load, how string) (*subject, error) {
+func startRawLoop(o options, l driver.Load, how string) (*subject, error) {
 	dir, err := os.MkdirTemp(o.DataParent, "kaas-bench-raw-")
 	if err != nil {
 		return nil, err
@@ -167,18 +168,18 @@ func startRawLoop(o options, l rig.Load, how string) (*subject, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.close())
 	}
-	s.driver = rig.NewDriver(l, s.address)
+	s.driver = driver.NewDriver(l, s.address)
 	return s, nil
 }
 
-func startRaw(how string) func(options, rig.Load) (*subject, error) {
-	return func(o options, l rig.Load) (*subject, error) {
+func startRaw(how string) func(options, driver.Load) (*subject, error) {
+	return func(o options, l driver.Load) (*subject, error) {
 		return startRawLoop(o, l, how)
 	}
 }
 
 // startAll starts several sides that then run in turn.
-func startAll(o options, l rig.Load, sides ...side) (subjects []*subject, err error) {
+func startAll(o options, l driver.Load, sides ...side) (subjects []*subject, err error) {
 	for _, sd := range sides {
 		l.Acks = sd.acks
 		s, err := sd.start(o, l)
@@ -242,7 +243,7 @@ func awaitReady(s *subject) (time.Duration, error) {
 		switch {
 		case ready:
 			return took, nil
-		case took > 4*rig.Patience:
+		case took > 4*driver.Patience:
 			return took, s.explain(fmt.Errorf("not ready after %v", took))
 		}
 		time.Sleep(500 * time.Microsecond)
@@ -250,7 +251,7 @@ func awaitReady(s *subject) (time.Duration, error) {
 }
 
 func getPage(address, path string) (string, error) {
-	response, err := (&http.Client{Timeout: rig.Patience}).Get("http://" + address + path)
+	response, err := (&http.Client{Timeout: driver.Patience}).Get("http://" + address + path)
 	if err != nil {
 		return "", err
 	}

@@ -187,14 +187,14 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 		fmt.Fprintf(out, "--- %d of %d, after %v, about %v to go: %s: %s\n", i+1, len(chosen), time.Since(begin).Round(time.Second), left, s.name, s.about)
 		began := time.Now()
 		figures := judged(s.measure(ctx, o, out))
-		fmt.Fprint(out, tableOf(figures))
+		fmt.Fprint(out, goals.TableOf(figures))
 		if ctx.Err() != nil {
 			break // what it has is of a part of it
 		}
 		fmt.Fprintf(out, "%s took %.0f s\n", s.name, time.Since(began).Seconds())
 		r.Figures = append(r.Figures, figures...)
 		// At once: a run that is ended early leaves what it has.
-		if path, err = r.save(o.Results, figures); err != nil {
+		if path, err = appendResults(o.Results, r.Header, figures); err != nil {
 			return fmt.Errorf("save the rows: %w", err)
 		}
 		if !slices.ContainsFunc(chosen[i+1:], usesHeadline) { // an idle JVM would disturb the other scenarios
@@ -203,7 +203,7 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 			}
 		}
 	}
-	fmt.Fprintf(out, "=== %s\n%s%s=== %s, %.0f s in all\n", r.about(), summary(r.Figures), o.headline.notice(), verdicts(r.Figures), time.Since(begin).Seconds())
+	fmt.Fprintf(out, "=== %s\n%s%s=== %s, %.0f s in all\n", r.about(), summary(r.Figures), o.headline.notice(), goals.Verdicts(r.Figures), time.Since(begin).Seconds())
 	if path != "" {
 		fmt.Fprintf(out, "%d rows were added to %s\n", len(r.Figures), path)
 	}
@@ -216,11 +216,11 @@ func runAll(ctx context.Context, o options, out io.Writer) (err error) {
 // summary is the headline table, the figures that have a target, and the reasons of failures.
 func summary(figures []figure) string {
 	var text strings.Builder
-	if table := goals.HeadlineOf(plain(figures)); table != "" {
+	if table := goals.HeadlineOf(figures); table != "" {
 		text.WriteString("Both brokers have their defaults: kaas syncs before it acknowledges, and Kafka does not.\n" + table)
 	}
 	if with := targets(figures); len(with) > 0 {
-		text.WriteString(tableOf(with))
+		text.WriteString(goals.TableOf(with))
 	}
 	for _, f := range figures {
 		switch {

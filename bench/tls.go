@@ -5,13 +5,13 @@ import (
 	"os"
 	"path/filepath"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 )
 
 // keyStore is a temporary certificate that all sides of a run use.
 type keyStore struct {
 	dir, path string
-	trusting  rig.TLSListener // without an address
+	trusting  driver.TLSListener // without an address
 }
 
 func newKeyStore(parent string) (*keyStore, error) {
@@ -20,7 +20,7 @@ func newKeyStore(parent string) (*keyStore, error) {
 		return nil, err
 	}
 	k := &keyStore{dir: dir, path: filepath.Join(dir, "keystore.pem")}
-	if k.trusting.Client, err = rig.WriteKeyStore(k.path); err != nil {
+	if k.trusting.Client, err = driver.WriteKeyStore(k.path); err != nil {
 		return nil, errors.Join(err, k.remove())
 	}
 	return k, nil
@@ -28,13 +28,13 @@ func newKeyStore(parent string) (*keyStore, error) {
 
 func (k *keyStore) remove() error { return os.RemoveAll(k.dir) }
 
-func (k *keyStore) at(address string) *rig.TLSListener {
-	return &rig.TLSListener{Address: address, Client: k.trusting.Client}
+func (k *keyStore) at(address string) *driver.TLSListener {
+	return &driver.TLSListener{Address: address, Client: k.trusting.Client}
 }
 
 // listeners returns a broker's settings for its plaintext address and, with a key store, for a TLS
 // listener beside it. Topics are created and deleted over the plaintext one.
-func (o options) listeners(plaintext string) (settings []string, secure *rig.TLSListener, err error) {
+func (o options) listeners(plaintext string) (settings []string, secure *driver.TLSListener, err error) {
 	k := o.keyStore
 	if k == nil {
 		return []string{"listeners=PLAINTEXT://" + plaintext}, nil, nil
@@ -52,7 +52,7 @@ var kafkaTLSSettings = []string{
 
 // tlsContests are the rows of a comparison with --tls.
 func tlsContests() []contest {
-	only, backlog := rig.CostOfAByte(1), rig.CostOfAByte(1)
+	only, backlog := driver.CostOfAByte(1), driver.CostOfAByte(1)
 	only.Consumers = 0
 	backlog.Consumers, backlog.MaxBytes = 2, 1<<20
 	return []contest{

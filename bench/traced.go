@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 )
 
@@ -58,7 +59,7 @@ func instructions(o guardOptions, which, times int) (counts map[string]int64, er
 	o.Broker = o.Instrumented
 	// One processor and no preemption by signals: fewer paths that depend on time.
 	o.Prefix = []string{"env", "GOMAXPROCS=1", "GODEBUG=asyncpreemptoff=1", "GOGC=off", "valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=" + out}
-	s, err := startBroker(o.options, rig.CostOfAByte(1))
+	s, err := startBroker(o.options, driver.CostOfAByte(1))
 	if err != nil {
 		return nil, err
 	}

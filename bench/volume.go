@@ -188,7 +188,7 @@ func withReadings(figures []figure, scenario, side string, readings []reading) [
 			figures = append(figures, figure{})
 		}
 		earlier := figures[at]
-		figures[at] = newFigure(scenario, side, r.name, r.unit, earlier.Note, append(earlier.Values, r.value)).noting(r.note)
+		figures[at] = newFigure(scenario, side, r.name, r.unit, earlier.Note, append(earlier.Values, r.value)).WithNote(r.note)
 	}
 	return figures
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
+	"kaas/bench/driver"
 	"kaas/bench/generator"
 	"kaas/bench/goals"
 	"kaas/bench/rig"
@@ -50,7 +51,7 @@ func retaining(segmentBytes int) [][2]string {
 func (s *subject) newTopic(partitions int, config [][2]string) error {
 	l := fourPartitions()
 	l.Topic, l.Partitions = newTopicName("load"), partitions
-	s.driver = rig.NewDriver(l, s.address)
+	s.driver = driver.NewDriver(l, s.address)
 	return s.driver.CreateTopic(config)
 }
 
@@ -176,7 +177,7 @@ func prepareThroughput(o options) (mostBytes int64, err error) {
 }
 
 // throughputOf measures produce until its bytes are on the disk.
-func throughputOf(o options, s *subject, produce func(mostBytes int64) (rig.Outcome, error)) ([]reading, error) {
+func throughputOf(o options, s *subject, produce func(mostBytes int64) (driver.Outcome, error)) ([]reading, error) {
 	mostBytes, err := prepareThroughput(o)
 	if err != nil {
 		return nil, err
@@ -204,7 +205,7 @@ func largeBatches(o options, s *subject, config [][2]string) ([]reading, error) 
 	if err := s.newTopic(4, config); err != nil {
 		return nil, err
 	}
-	return throughputOf(o, s, func(mostBytes int64) (sum rig.Outcome, err error) {
+	return throughputOf(o, s, func(mostBytes int64) (sum driver.Outcome, err error) {
 		// The driver takes a number of bytes. Each step asks for at most a tenth of the run.
 		step, began := int64(4<<20), time.Now()
 		for sum.Took < o.Volume.LoadTime && sum.Bytes < mostBytes {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 	"kaas/internal/base/limits"
 	"kaas/internal/testkit/testutil"
 )
@@ -25,7 +25,7 @@ func TestFrozenCoordinator(t *testing.T) {
 	t.Run("nearly full", func(t *testing.T) { freezeCoordinator(t, 16<<20, nil) })
 }
 
-func freezeCoordinator(t *testing.T, volumeBytes int64, write func(c *rig.Caller, writer int64) error) {
+func freezeCoordinator(t *testing.T, volumeBytes int64, write func(c *driver.Caller, writer int64) error) {
 	mountPoint := loopMount(t, "ext4", volumeBytes)
 	r := &frozenRun{t: t, acknowledged: map[frozenPosition]string{}}
 	r.broker = startOne(t, t.TempDir(), false, nil, "log.dirs="+filepath.Join(mountPoint, "data"),
@@ -39,7 +39,7 @@ func freezeCoordinator(t *testing.T, volumeBytes int64, write func(c *rig.Caller
 
 	thaw := freeze(t, mountPoint)
 	for writer := int64(0); write != nil && writer < 8; writer++ {
-		r.keepWriting(func(c *rig.Caller) error { return write(c, writer) })
+		r.keepWriting(func(c *driver.Caller) error { return write(c, writer) })
 		r.probeFor(probes, "as the writers begin", 50*time.Millisecond)
 	}
 	pastStall := limits.CommitStalledMs*time.Millisecond + 5*time.Second
@@ -55,7 +55,7 @@ func freezeCoordinator(t *testing.T, volumeBytes int64, write func(c *rig.Caller
 }
 
 // writeOffsetsMarker writes a marker, which every other writer precedes with a transactional commit.
-func writeOffsetsMarker(c *rig.Caller, writer int64) error {
+func writeOffsetsMarker(c *driver.Caller, writer int64) error {
 	if writer%2 == 1 {
 		response, err := c.Ask(&kmsg.TxnOffsetCommitRequest{
 			Version: 3, TransactionalID: "id", Group: "transactional", ProducerID: writer, Generation: -1,
@@ -86,7 +86,7 @@ func writeOffsetsMarker(c *rig.Caller, writer int64) error {
 const largeCommitPartitions = 30
 
 // commitMuch commits 120 KB.
-func commitMuch(c *rig.Caller, writer int64) error {
+func commitMuch(c *driver.Caller, writer int64) error {
 	topic := kmsg.OffsetCommitRequestTopic{Topic: "busy"}
 	for partition := range int32(largeCommitPartitions) {
 		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{

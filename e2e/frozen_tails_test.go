@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/bench/driver"
 	"kaas/bench/rig"
 	"kaas/internal/base/limits"
 	"kaas/internal/testkit/harness"
@@ -118,8 +119,8 @@ type frozenRun struct {
 	acknowledged map[frozenPosition]string // the record's key
 }
 
-func (r *frozenRun) dial() *rig.Caller {
-	c, err := rig.Dial(r.broker.Address)
+func (r *frozenRun) dial() *driver.Caller {
+	c, err := driver.Dial(r.broker.Address)
 	must(r.t, err)
 	r.t.Cleanup(func() { must(r.t, c.Close()) })
 	return c
@@ -142,7 +143,7 @@ func (r *frozenRun) tailsAreFull() bool {
 }
 
 // keepWriting repeats a write until the run stops. It may fail only in ways that clients retry.
-func (r *frozenRun) keepWriting(write func(*rig.Caller) error) {
+func (r *frozenRun) keepWriting(write func(*driver.Caller) error) {
 	c, successes := r.dial(), new(atomic.Int64)
 	r.successes = append(r.successes, successes)
 	r.writers.Go(func() {
@@ -179,12 +180,12 @@ func (r *frozenRun) awaitProgress() {
 
 // keepProducing has a short timeout. Batches that time out stay in the log, and so fill the tails.
 func (r *frozenRun) keepProducing(topic string, partition int32) {
-	r.keepWriting(func(c *rig.Caller) error {
+	r.keepWriting(func(c *driver.Caller) error {
 		return r.produce(c, topic, partition, 100*time.Millisecond)
 	})
 }
 
-func (r *frozenRun) produce(c *rig.Caller, topic string, partition int32, timeout time.Duration) error {
+func (r *frozenRun) produce(c *driver.Caller, topic string, partition int32, timeout time.Duration) error {
 	key := fmt.Sprint(r.sequence.Add(1))
 	record := kmsg.Record{Key: []byte(key), Value: make([]byte, 3000)}
 	record.Length = int32(len(record.AppendTo(nil)) - 1)
@@ -265,7 +266,7 @@ func commitOf(member *kmsg.HeartbeatRequest, offset int64) *kmsg.OffsetCommitReq
 }
 
 func (r *frozenRun) keepCommitting(member *kmsg.HeartbeatRequest) {
-	r.keepWriting(func(c *rig.Caller) error {
+	r.keepWriting(func(c *driver.Caller) error {
 		offset := r.sequence.Add(1)
 		response, err := c.Ask(commitOf(member, offset), 3*time.Minute)
 		if err != nil {
@@ -294,7 +295,7 @@ func (r *frozenRun) probeFor(probes []kmsg.Request, when string, length time.Dur
 	}
 }
 
-func askFrozen(c *rig.Caller, request kmsg.Request) error {
+func askFrozen(c *driver.Caller, request kmsg.Request) error {
 	response, err := c.Ask(request, frozenAnswerTime)
 	if err != nil {
 		return err

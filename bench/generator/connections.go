@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/bench/pacing"
+	"kaas/bench/driver"
 )
 
 // hello is a request that every broker answers, without a look at its topics.
@@ -60,7 +60,7 @@ const mostChurning = 1000
 // churn opens connections at a rate until ctx ends, uses each once and closes it. None waits for another one's answer, and
 // those that are under way at the end are waited for until answers ends: the slow ones are not to be left out.
 func (r *run) churn(ctx, answers context.Context) error {
-	if err := pacing.Thread(); err != nil {
+	if err := driver.LockPreciseThread(); err != nil {
 		return err
 	}
 	pace := newPace(r.begin, r.plan.Churn, 1, 0)

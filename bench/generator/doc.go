@@ -1,7 +1,7 @@
-// Package generator is `kaas bench load`: a load generator for any broker that
-// speaks Kafka's protocol.
+// Package generator has `kaas bench load` and `kaas bench frames`, which put a load on any
+// broker that speaks Kafka's protocol. Both kaas and kaas-bench link it.
 //
-// What it is: producers and consumers on franz-go, extra connections that idle
+// The first has producers and consumers on franz-go, extra connections that idle
 // or come and go, latencies in HDR histograms, and reports as a table, NDJSON
 // and one HTML page that needs no network. In the open loop, records have
 // intended send times, and latencies count from those: a broker that stalls
@@ -9,9 +9,8 @@
 // (coordinated omission). In the closed loop, each producer keeps a number of
 // records under way.
 //
-// What it is not: the tool for limits. The client's own work is in its
-// figures, and it says how much that was; `kaas bench frames` sends prepared
-// frames. It imports no room of the tower.
+// The client's own work is in those figures, and the report says how much that was.
+// `kaas bench frames` avoids it by sending the prepared requests of bench/driver.
 //
 // Goroutines: Run owns all of them and waits for them before it returns.
 // Locks: recorder.mu, held for one insertion or one exchange of histograms,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/bench/pacing"
+	"kaas/bench/driver"
 )
 
 func (r *run) producerOptions() []kgo.Opt {
@@ -45,7 +45,7 @@ func (r *run) produce(ctx, answers context.Context, number int) error {
 	pool := sync.Pool{New: func() any { return &kgo.Record{Value: make([]byte, values.size)} }}
 	pace := newPace(r.begin, r.plan.Rate, r.plan.Producers, number)
 	if r.plan.Rate > 0 {
-		if err := pacing.Thread(); err != nil {
+		if err := driver.LockPreciseThread(); err != nil {
 			return err
 		}
 	}
@@ -124,17 +124,17 @@ func (p *pace) left(from, end time.Time) int64 {
 	return int64(math.Ceil(float64(end.Sub(from)) / p.every))
 }
 
-// exactlyUntil is sleepUntil on a goroutine of pacing.Thread, exact to some microseconds. It looks at the run's end each
+// exactlyUntil is sleepUntil on a goroutine of driver.LockPreciseThread, exact to some microseconds. It looks at the run's end each
 // tenth of a second. What is already late is sent at once: its latency counts from its time.
 func exactlyUntil(ctx context.Context, t time.Time) bool {
 	const look = 100 * time.Millisecond
 	for time.Until(t) > look {
-		pacing.Until(time.Now().Add(look))
+		driver.SleepUntil(time.Now().Add(look))
 		if ctx.Err() != nil {
 			return false
 		}
 	}
-	pacing.Until(t)
+	driver.SleepUntil(t)
 	return ctx.Err() == nil
 }
 

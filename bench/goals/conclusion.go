@@ -2,25 +2,23 @@ package goals
 
 import (
 	"strings"
-
-	"kaas/bench/internal/pages"
 )
 
 // conclusion is the README's paragraph. Every statement about a figure is generated, so a new
 // measurement cannot contradict it.
 func (s sustainedRows) conclusion() string {
 	return "kaas syncs before it acknowledges. Apache Kafka 4.4 does so only with `flush.messages=1`.\n" +
-		"**With that same guarantee, " + s.leader(pages.SyncedKafka) + ".**\n" +
-		s.advantages("kaas", kaasIsBetter, pages.SyncedKafka) +
-		s.advantages("Kafka", kafkaIsBetter, pages.SyncedKafka) +
+		"**With that same guarantee, " + s.leader(syncedKafka) + ".**\n" +
+		s.advantages("kaas", kaasIsBetter, syncedKafka) +
+		s.advantages("Kafka", kafkaIsBetter, syncedKafka) +
 		"Without that setting, Kafka relies on replicas, and one broker alone can lose acknowledged records in a power failure.\n" +
-		"**Against Kafka as shipped, " + s.leader(pages.ShippedKafka) + ".**\n" +
-		s.advantages("kaas", kaasIsBetter, pages.ShippedKafka) +
-		s.advantages("Kafka", kafkaIsBetter, pages.ShippedKafka)
+		"**Against Kafka as shipped, " + s.leader(shippedKafka) + ".**\n" +
+		s.advantages("kaas", kaasIsBetter, shippedKafka) +
+		s.advantages("Kafka", kafkaIsBetter, shippedKafka)
 }
 
 // leader names the broker that is better in more than half of the claims.
-func (s sustainedRows) leader(rival pages.Rival) string {
+func (s sustainedRows) leader(rival Rival) string {
 	count, claims := map[outcome]int{}, 0
 	for _, rows := range [][]measuredRow{s.cloud, s.local} {
 		for _, r := range rows {
@@ -40,7 +38,7 @@ func (s sustainedRows) leader(rival pages.Rival) string {
 }
 
 // advantages says all that a broker wins. It names the disk if the broker wins on only one.
-func (s sustainedRows) advantages(broker string, wins outcome, rival pages.Rival) string {
+func (s sustainedRows) advantages(broker string, wins outcome, rival Rival) string {
 	var both, cloud, local []string
 	for i, r := range s.cloud {
 		onCloud := r.against(rival).outcome() == wins

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"kaas/bench/internal/pages"
 )
 
 // publish writes the results into the documents and the plot. It changes no file unless all can be generated.
@@ -62,7 +60,7 @@ func blocks() map[string]func([]Line) (string, error) {
 		"cpu-example": cpuExampleBlock,
 		"capacity":    capacityBlock,
 	}
-	for _, table := range pages.Tables {
+	for _, table := range PageTables {
 		all[table.Name] = func(lines []Line) (string, error) { return tableBlock(table, lines) }
 	}
 	return all

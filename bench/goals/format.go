@@ -145,3 +145,9 @@ func NotesOf(figures []Figure) string {
 	}
 	return out.String()
 }
+
+// WithNote returns the figure with an addition to its note.
+func (f Figure) WithNote(note string) Figure {
+	f.Note = strings.Trim(f.Note+"; "+note, "; ")
+	return f
+}

@@ -39,29 +39,26 @@ type headlineRow struct {
 
 func headlineRows() []headlineRow {
 	const (
-		four, sixteen = "64 KB batches, 4 partitions", "64 KB batches, 16 partitions"
-		hundred       = "16 KB batches, 100 partitions"
-		steady        = "5,000 records/s, franz-go"
-		secure        = "TLS, 64 KB batches, read at the tail"
-		three         = "3 brokers, 64 KB batches, read at the tail"
-		threeSteady   = "3 brokers, 5,000 records/s"
+		steady      = "5,000 records/s, franz-go"
+		three       = "3 brokers, 64 KB batches, read at the tail"
+		threeSteady = "3 brokers, 5,000 records/s"
 	)
 	return []headlineRow{
-		{"produce-4", Throughput, four},
-		{"produce-16", Throughput, sixteen},
-		{"produce-100", Throughput, hundred},
-		{"tls-tail", Throughput, secure},
+		{"produce-4", Throughput, fourPartitions},
+		{"produce-16", Throughput, sixteenPartitions},
+		{"produce-100", Throughput, hundredPartitions},
+		{"tls-tail", Throughput, tlsLoad},
 		{"three-brokers", Throughput, three},
 		{"disk", Throughput, "the disk's peak, 16 MiB writes"},
-		{"produce-4", DeviceBytes, four},
-		{"produce-16", DeviceBytes, sixteen},
-		{"produce-4", CPUPerGB, four},
-		{"produce-16", CPUPerGB, sixteen},
+		{"produce-4", DeviceBytes, fourPartitions},
+		{"produce-16", DeviceBytes, sixteenPartitions},
+		{"produce-4", CPUPerGB, fourPartitions},
+		{"produce-16", CPUPerGB, sixteenPartitions},
 		{"produce-lz4", CPUPerGB, "lz4 batches, 4 partitions"},
 		{"produce-zstd", CPUPerGB, "zstd batches, 4 partitions"},
 		{"tail-readers", CPUPerGB, "8 readers at the tail"},
 		{"backlog", CPUPerGB, "reading a cached backlog"},
-		{"tls-tail", CPUPerGB, secure},
+		{"tls-tail", CPUPerGB, tlsLoad},
 		{"three-brokers", CPUPerGB, three},
 		{"perf-tools", ProducerCPU, "kafka-producer-perf-test"},
 		{"perf-tools", ConsumerCPU, "kafka-consumer-perf-test"},

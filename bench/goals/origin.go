@@ -4,12 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"kaas/bench/internal/pages"
 )
 
-func rowsOfPages() (rows []pages.Row) {
-	for _, table := range pages.Tables {
+func rowsOfPages() (rows []PageRow) {
+	for _, table := range PageTables {
 		rows = append(rows, table.Rows...)
 	}
 	return rows
@@ -31,7 +29,7 @@ func scenariosWith(lines []Line, matches func(Line) bool) string {
 		if !matches(l) {
 			return ""
 		}
-		return "`" + pages.Row{Scenario: l.Scenario}.Command() + "`"
+		return "`" + PageRow{Scenario: l.Scenario}.Command() + "`"
 	}), ", ")
 }
 
@@ -68,10 +66,10 @@ func originBlock(lines []Line) (string, error) {
 	}
 	note("The cloud disk is **simulated**: %s.", strings.Join(distinct(lines, simulatedDiskOf), "; and "))
 	note("Figures of %s are from fewer than three runs.", scenariosWith(lines, func(l Line) bool {
-		shown := slices.ContainsFunc(rows, func(r pages.Row) bool {
+		shown := slices.ContainsFunc(rows, func(r PageRow) bool {
 			return r.Scenario == l.Scenario && r.Figure == l.Name
 		})
-		return shown && len(l.Values) < pages.Runs
+		return shown && len(l.Values) < PageRuns
 	}))
 	note("Java's JIT compiler had not settled in some runs of %s, which may flatter kaas.",
 		scenariosWith(lines, func(l Line) bool {

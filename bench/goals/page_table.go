@@ -5,33 +5,31 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"kaas/bench/internal/pages"
 )
 
 // measuredRow is a row of the pages with its figures.
 type measuredRow struct {
-	pages.Row
+	PageRow
 	value  Figure
 	rivals map[string]Figure // by side
 	floor  Figure            // has no values if the row has no floor
 }
 
-func (r measuredRow) against(rival pages.Rival) comparison {
+func (r measuredRow) against(rival Rival) comparison {
 	return comparison{r.value, r.rivals[rival.Side]}
 }
 
 // linesOf returns the results of the scenarios of some rows.
-func linesOf(rows []pages.Row, lines []Line) []Line {
+func linesOf(rows []PageRow, lines []Line) []Line {
 	return slices.DeleteFunc(slices.Clone(lines), func(l Line) bool {
-		return !slices.ContainsFunc(rows, func(r pages.Row) bool {
+		return !slices.ContainsFunc(rows, func(r PageRow) bool {
 			return r.Scenario == l.Scenario || l.Verdict == Failed && r.Command() == l.Scenario
 		})
 	})
 }
 
 // measuredRows returns all rows or an error, so that no loss can be left out.
-func measuredRows(table pages.Table, lines []Line) (rows []measuredRow, err error) {
+func measuredRows(table PageTable, lines []Line) (rows []measuredRow, err error) {
 	lines = linesOf(table.Rows, lines)
 	if len(lines) == 0 {
 		return nil, noResults(table.Name)
@@ -42,7 +40,7 @@ func measuredRows(table pages.Table, lines []Line) (rows []measuredRow, err erro
 		}
 	}
 	for _, row := range table.Rows {
-		r := measuredRow{Row: row, rivals: map[string]Figure{}}
+		r := measuredRow{PageRow: row, rivals: map[string]Figure{}}
 		if r.value, err = figureOfRow(row, cmp.Or(row.Side, "kaas"), lines); err != nil {
 			return nil, err
 		}
@@ -74,7 +72,7 @@ func checkPositive(figures ...Figure) error {
 	return nil
 }
 
-func figureOfRow(row pages.Row, side string, lines []Line) (Figure, error) {
+func figureOfRow(row PageRow, side string, lines []Line) (Figure, error) {
 	f := findFigure(lines, row.Scenario, side, row.Figure)
 	if len(f.Values) == 0 {
 		return f, fmt.Errorf("the newest selected run of %s has no %q of %s; "+
@@ -116,7 +114,7 @@ func labelColumns() []column {
 }
 
 // valueColumns have kaas and its rivals, with the given form of a cell.
-func valueColumns(table pages.Table, cell func(measuredRow, Figure) string) []column {
+func valueColumns(table PageTable, cell func(measuredRow, Figure) string) []column {
 	first := "kaas"
 	if len(table.Rivals) == 0 {
 		first = "value"
@@ -163,7 +161,7 @@ func acrossMarkdown(rows []measuredRow) string {
 }
 
 // tableBlock is a table of docs/benchmarks.md.
-func tableBlock(table pages.Table, lines []Line) (string, error) {
+func tableBlock(table PageTable, lines []Line) (string, error) {
 	rows, err := measuredRows(table, lines)
 	if err != nil {
 		return "", err

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"kaas/bench/internal/pages"
 )
 
 func runs(unit string, low, median, high float64) Figure {
@@ -20,7 +18,7 @@ func runs(unit string, low, median, high float64) Figure {
 // samplePages has every figure of the pages. That of kaas is 2, of Kafka with syncs 8, and of each
 // other side 1. Throughputs are in MB/s, and all else in ms.
 func samplePages() (lines []Line) {
-	for _, table := range pages.Tables {
+	for _, table := range PageTables {
 		for _, row := range table.Rows {
 			sides := []string{cmp.Or(row.Side, "kaas")}
 			for _, rival := range table.Rivals {
@@ -70,7 +68,7 @@ func TestEachFigureHasOneRow(t *testing.T) {
 	t.Parallel()
 	type figure struct{ scenario, name, side string }
 	tableOf := map[figure]string{}
-	for _, table := range pages.Tables {
+	for _, table := range PageTables {
 		for _, row := range table.Rows {
 			f := figure{row.Scenario, row.Figure, cmp.Or(row.Side, "kaas")}
 			if first, found := tableOf[f]; found {
@@ -110,7 +108,7 @@ func TestVerdictFollowsFromThePrintedCells(t *testing.T) {
 func TestTablesHaveLabelsUnitsAndRanges(t *testing.T) {
 	t.Parallel()
 	lines := samplePages()
-	text, err := tableBlock(pages.Defaults, lines)
+	text, err := tableBlock(defaultsTable, lines)
 	wantAll(t, text, err,
 		"| load | figure | kaas | Kafka | better | floor |\n|---|---|--:|--:|---|--:|\n",
 		"| throughput | 2.00 MB/s (1.80–2.20) | 1.00 MB/s (0.900–1.10) | kaas, 2.0× | 1.00 MB/s (0.900–1.10) |\n",
@@ -205,7 +203,7 @@ func TestPlotShowsLossesAsLargeAsWins(t *testing.T) {
 			Class string  `xml:"class,attr"`
 		} `xml:"rect"`
 	}
-	if err := xml.Unmarshal([]byte(svg), &image); err != nil || len(image.Rects) != 1+len(pages.Defaults.Rows) {
+	if err := xml.Unmarshal([]byte(svg), &image); err != nil || len(image.Rects) != 1+len(defaultsTable.Rows) {
 		t.Fatalf("want the page and a bar for each row: %v\n%s", err, svg)
 	}
 	win, loss := image.Rects[1], image.Rects[len(image.Rects)-1]

@@ -6,8 +6,6 @@ import (
 	"html"
 	"math"
 	"strings"
-
-	"kaas/bench/internal/pages"
 )
 
 // The layout of the plot, in pixels.
@@ -90,14 +88,14 @@ func (p *plot) bar(r bar, y float64) {
 
 // defaultsPlot is an SVG image of the table of default settings.
 func defaultsPlot(lines []Line) (string, error) {
-	rows, err := measuredRows(pages.Defaults, lines)
+	rows, err := measuredRows(defaultsTable, lines)
 	if err != nil {
 		return "", err
 	}
 	var bars []bar
 	for _, r := range rows {
 		group := r.Label + ", " + cmp.Or(r.Unit, r.value.Unit)
-		bars = append(bars, bar{r.against(pages.Defaults.Rivals[0]), group, r.Load})
+		bars = append(bars, bar{r.against(defaultsTable.Rivals[0]), group, r.Load})
 	}
 	return drawPlot(bars, "kaas and Apache Kafka with their default settings",
 		"With acks=all, kaas syncs to disk before it acknowledges, and Kafka does not. Bars are ratios of the medians."), nil

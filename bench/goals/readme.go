@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"kaas/bench/internal/pages"
 )
 
 // The scenarios of the README, and their loads.
@@ -38,13 +36,13 @@ func (f Figure) part() string {
 type sustainedRows struct{ cloud, local []measuredRow }
 
 func sustainedRowsOf(lines []Line) (s sustainedRows, err error) {
-	if s.cloud, err = measuredRows(pages.CloudDisk, lines); err != nil {
+	if s.cloud, err = measuredRows(cloudDiskTable, lines); err != nil {
 		return s, err
 	}
-	if s.local, err = measuredRows(pages.LocalDisk, lines); err != nil {
+	if s.local, err = measuredRows(localDiskTable, lines); err != nil {
 		return s, err
 	}
-	lines = linesOf(slices.Concat(pages.CloudDisk.Rows, pages.LocalDisk.Rows), lines)
+	lines = linesOf(slices.Concat(cloudDiskTable.Rows, localDiskTable.Rows), lines)
 	if len(distinct(lines, func(l Line) string { return l.Host.CPU })) > 1 {
 		return s, errors.New("the README's results are from several machines; run make bench ROWS=readme")
 	}
@@ -58,8 +56,8 @@ func readmeBlock(lines []Line) (string, error) {
 		return "", err
 	}
 	claimed := slices.DeleteFunc(slices.Clone(s.cloud), func(r measuredRow) bool { return r.Claim == "" })
-	columns := append(labelColumns(), valueColumns(pages.CloudDisk, measuredRow.medianWithUnit)...)
-	cores := linesOf(pages.CloudDisk.Rows, lines)[0].Host.Cores
+	columns := append(labelColumns(), valueColumns(cloudDiskTable, measuredRow.medianWithUnit)...)
+	cores := linesOf(cloudDiskTable.Rows, lines)[0].Host.Cores
 	return s.conclusion() +
 		"\n![kaas against Kafka, with the same guarantee and as shipped](docs/images/" + readmePlotName + ")\n\n" +
 		fmt.Sprintf("Medians with `acks=all`, on %d cores and a simulated cloud disk:\n\n", cores) +
@@ -72,7 +70,7 @@ func readmePlot(lines []Line) (string, error) {
 		return "", err
 	}
 	var bars []bar
-	add := func(group string, rival pages.Rival, disk string, rows []measuredRow) {
+	add := func(group string, rival Rival, disk string, rows []measuredRow) {
 		for _, r := range rows {
 			if r.Short != "" {
 				bars = append(bars, bar{r.against(rival), group, disk + ", " + r.Short})
@@ -80,10 +78,10 @@ func readmePlot(lines []Line) (string, error) {
 		}
 	}
 	const synced, shipped = "Same guarantee: both sync", "As shipped: only kaas syncs"
-	add(synced, pages.SyncedKafka, "cloud", s.cloud)
-	add(synced, pages.SyncedKafka, "local", s.local)
-	add(shipped, pages.ShippedKafka, "cloud", s.cloud)
-	add(shipped, pages.ShippedKafka, "local", s.local)
+	add(synced, syncedKafka, "cloud", s.cloud)
+	add(synced, syncedKafka, "local", s.local)
+	add(shipped, shippedKafka, "cloud", s.cloud)
+	add(shipped, shippedKafka, "local", s.local)
 	return drawPlot(bars, "kaas and Apache Kafka under sustained loads, with acks=all",
 		"The cloud disk is simulated. Throughput counts until the bytes are on the disk."), nil
 }

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"kaas/bench/internal/pages"
 )
 
 func TestReadmeShowsItsLosses(t *testing.T) {
@@ -102,7 +100,7 @@ func TestNewerRunOfOneLoadReplacesOnlyItsRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := tableBlock(pages.CloudDisk, lines)
+	text, err := tableBlock(cloudDiskTable, lines)
 	wantAll(t, text, err, "12 partitions | p99 latency | 4.00 ms (3.00–9.00) |", "| throughput | 2.00 MB/s (1.80–2.20) |")
 	text, err = originBlock(lines)
 	wantAll(t, text, err, "- `readme-cloud`: commit decade")

@@ -5,13 +5,11 @@ import (
 	"math"
 	"slices"
 	"strings"
-
-	"kaas/bench/internal/pages"
 )
 
 // cpuExampleBlock applies the rule for CPU to a measured cost.
 func cpuExampleBlock(lines []Line) (string, error) {
-	table := pages.Table{Name: "cpu-example", Rows: []pages.Row{pages.CPUExample}}
+	table := PageTable{Name: "cpu-example", Rows: []PageRow{cpuExampleRow}}
 	rows, err := measuredRows(table, lines)
 	if err != nil {
 		return "", err
@@ -55,19 +53,19 @@ func (c capacity) rate(cores float64) string {
 }
 
 func capacities(lines []Line) (all []capacity, err error) {
-	rows, err := measuredRows(pages.Stages, lines)
+	rows, err := measuredRows(stagesTable, lines)
 	if err != nil {
 		return nil, err
 	}
 	for _, r := range rows {
-		if r.Label != pages.WholeCost {
+		if r.Label != wholeCostLabel {
 			continue
 		}
 		if _, known := rateOfOneCore[r.value.Unit]; !known {
 			return nil, fmt.Errorf("%s: no rate can be derived from a cost in %q", r.Scenario, r.value.Unit)
 		}
 		share := slices.IndexFunc(rows, func(other measuredRow) bool {
-			return other.Load == r.Load && other.Label == pages.LargestShare
+			return other.Load == r.Load && other.Label == largestShareLabel
 		})
 		if err := checkPositive(r.value, rows[share].value); err != nil {
 			return nil, err

@@ -3,8 +3,6 @@ package goals
 import (
 	"strings"
 	"testing"
-
-	"kaas/bench/internal/pages"
 )
 
 func sampleStages() []Line {
@@ -35,7 +33,7 @@ func TestCapacityIsBoundByTheCoresOrTheBusiestGoroutine(t *testing.T) {
 		"| 2.00 cores | 67 MB/s | 67 MB/s | 67 MB/s |\n",
 		"on 16 cores: min(16 − 1, 100 / 5.00) / 12.0 µs/request is about 1,300,000 requests/s.")
 
-	text, err = tableBlock(pages.Stages, sampleStages())
+	text, err = tableBlock(stagesTable, sampleStages())
 	wantAll(t, text, err, "| load | whole broker | event loops |", "request | 12.0 µs/request (1.80–2.20) | 2.00 ms")
 	if strings.Count(text, "\n") != 2+3 {
 		t.Errorf("want a line for each load:\n%s", text)

@@ -2,8 +2,6 @@ package goals
 
 import (
 	"regexp"
-
-	"kaas/bench/internal/linkrows"
 )
 
 // target is a bound on the median of some rows.
@@ -27,7 +25,7 @@ var targets = []target{
 	ratioTarget(FirstUse, FirstCommitTime, "kafka", 0.05),
 	ratioTarget(FirstUse, FirstReadMemory, "kafka", 0.15),
 	ratioTarget(FirstUse, FirstCommitMemory, "kafka", 0.15),
-	ratioTarget(linkrows.Consumers, Throughput, linkrows.TunedKafkaSide, 1),
+	ratioTarget(LinkConsumers, Throughput, TunedKafkaSide, 1),
 	ratioTarget(MirrorCatchUp, Throughput, ProduceSide, 0.8),
 	ratioTarget(MirrorCPU, CPUPerGB, MirrorMakerSide, 0.25),
 	ratioTarget(MirrorMemory, MirrorPeakMemory, SmallBacklogSide, 1.1),
@@ -40,8 +38,8 @@ var targets = []target{
 	},
 	{
 		// One connection to a tuned source reached that. The round trip bounds it, not the machine.
-		words:    "throughput ≥ 84 MB/s in " + linkrows.Standby,
-		scenario: regexp.MustCompile("^" + linkrows.Standby + "(, .*)?$"),
+		words:    "throughput ≥ 84 MB/s in " + LinkStandby,
+		scenario: regexp.MustCompile("^" + LinkStandby + "(, .*)?$"),
 		name:     Throughput,
 		bound:    84,
 		atLeast:  true,

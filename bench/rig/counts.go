@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"kaas/bench/driver"
 )
 
 // trace runs work with strace attached to all threads of a child.
@@ -35,7 +37,7 @@ func (p *Process) trace(output string, work func() error, options ...string) err
 	_ = tracer.Command.Process.Signal(syscall.SIGINT) // it detaches, and writes its summary
 	select {
 	case <-tracer.Exited:
-	case <-time.After(Patience):
+	case <-time.After(driver.Patience):
 		tracer.Stop()
 		err = errors.Join(err, errors.New("strace does not detach"))
 	}

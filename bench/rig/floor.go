@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/bench/pacing"
+	"kaas/bench/driver"
 )
 
 // DiskLoop appends to files and syncs them, without a broker or a network. Each file has its own
@@ -122,7 +122,7 @@ func randomBytes(n int) []byte {
 // PacedSyncs appends records to a file in dir at a fixed rate per second, and returns the time from
 // each record's intended time to the end of its fdatasync. Records that become due during a sync
 // share the next one, as they do in a broker.
-func PacedSyncs(dir string, recordBytes int, rate float64, length time.Duration) (found Latencies, err error) {
+func PacedSyncs(dir string, recordBytes int, rate float64, length time.Duration) (found driver.Latencies, err error) {
 	file, err := os.CreateTemp(dir, "kaas-bench-disk-")
 	if err != nil {
 		return nil, err
@@ -131,13 +131,13 @@ func PacedSyncs(dir string, recordBytes int, rate float64, length time.Duration)
 	const mostPerSync = 1024
 	every, records := time.Duration(1e9/rate), randomBytes(mostPerSync*recordBytes)
 	count := int(length / every)
-	found = make(Latencies, 0, count)
+	found = make(driver.Latencies, 0, count)
 	runtime.GC()
 	var thread sync.WaitGroup
 	thread.Go(func() {
-		err = pacing.Thread()
+		err = driver.LockPreciseThread()
 		for began := time.Now(); len(found) < count && err == nil; {
-			pacing.Until(began.Add(time.Duration(len(found)) * every))
+			driver.SleepUntil(began.Add(time.Duration(len(found)) * every))
 			due := min(int(time.Since(began)/every)+1, count, len(found)+mostPerSync)
 			err = writeAndSync(file, records[:(due-len(found))*recordBytes])
 			for synced := time.Since(began); len(found) < due; {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/bench/driver"
 	"kaas/internal/base/footprint"
 )
 
@@ -284,4 +285,14 @@ func mapWhole(path string) ([]byte, error) {
 		return nil, fmt.Errorf("map %s: %w", path, err)
 	}
 	return mem, nil
+}
+
+// KeepBacklog produces so many bytes without consumers, and keeps the logs below dir in memory.
+func KeepBacklog(d *driver.Driver, bytes int64, dir string) (Kept, error) {
+	consumers := d.Consumers
+	d.Consumers = 0
+	_, failure := d.Run(bytes)
+	d.Consumers = consumers
+	kept, err := KeepLogs(dir)
+	return kept, errors.Join(failure, err)
 }

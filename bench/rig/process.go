@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/bench/driver"
 	"kaas/internal/base/childproc"
 	"kaas/internal/base/loopback"
 )
@@ -94,7 +95,7 @@ func (p *Process) AwaitListening(address string) error {
 			return fmt.Errorf("%s ended at its start: %s", p.Command.Path, p.Output)
 		case <-time.After(200 * time.Microsecond):
 		}
-		if time.Since(p.Started) > Patience {
+		if time.Since(p.Started) > driver.Patience {
 			return fmt.Errorf("%s does not listen on %s: %w\n%s", p.Command.Path, address, err, p.Output)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/bench"
+	"kaas/bench/generator"
 	"kaas/internal/testkit/clouddisk"
-	"kaas/internal/tools/benchcmd"
 	"kaas/internal/tools/flagerror"
 )
 
@@ -29,12 +29,12 @@ func main() {
 
 func run(args []string) error {
 	// The loops that a scenario starts from this binary inherit the variable.
-	if os.Getenv(benchcmd.BrokerVariable) == "" {
+	if os.Getenv(generator.BrokerVariable) == "" {
 		self, err := os.Executable()
 		if err != nil {
 			return err
 		}
-		if err := os.Setenv(benchcmd.BrokerVariable, filepath.Join(filepath.Dir(self), "kaas")); err != nil {
+		if err := os.Setenv(generator.BrokerVariable, filepath.Join(filepath.Dir(self), "kaas")); err != nil {
 			return err
 		}
 		args = append([]string{"bench"}, args...)

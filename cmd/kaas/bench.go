@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	loadgen "kaas/bench/generator"
-	"kaas/internal/tools/benchcmd"
 )
 
 const (
@@ -26,15 +25,15 @@ const (
 func benchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:                "bench",
-		Short:              benchcmd.Short,
-		Long:               benchcmd.Short + ".\n\nOnly load and frames are available, because\n" + benchMissing + ".",
+		Short:              loadgen.BenchSummary,
+		Long:               loadgen.BenchSummary + ".\n\nOnly load and frames are available, because\n" + benchMissing + ".",
 		Args:               cobra.ArbitraryArgs,
 		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
 		RunE: func(*cobra.Command, []string) error {
 			return errors.New("only bench load and bench frames are available: " + benchMissing)
 		},
 	}
-	cmd.AddCommand(loadgen.Command(), benchcmd.Frames())
+	cmd.AddCommand(loadgen.Command(), loadgen.FramesCommand())
 	return cmd
 }
 
@@ -60,7 +59,7 @@ func forwardBench(root *cobra.Command, args []string) error {
 		if err != nil {
 			continue
 		}
-		if err := os.Setenv(benchcmd.BrokerVariable, self); err != nil {
+		if err := os.Setenv(loadgen.BrokerVariable, self); err != nil {
 			return err
 		}
 		return fmt.Errorf("run %s: %w", path, syscall.Exec(path, append([]string{path}, args...), os.Environ()))

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 	"kaas/e2e/process"
 	"kaas/internal/base/crc32c"
 )
@@ -20,10 +20,10 @@ import (
 const loadPatience = 5 * time.Minute
 
 // client is one connection. It never reconnects or retries, so it hides no failure.
-type client struct{ *rig.Caller }
+type client struct{ *driver.Caller }
 
 func (c *container) client() client {
-	caller, err := rig.Dial(c.Address)
+	caller, err := driver.Dial(c.Address)
 	process.Must(c.t, err)
 	c.t.Cleanup(func() { _ = caller.Close() }) // its load may have closed it
 	return client{caller}

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 	"kaas/e2e/process"
 )
 
@@ -65,7 +65,7 @@ func (r *run) jobs(name string, count int64, job func(c client, n int64) error) 
 // slowProducers send 1 MB each at about 25 Mbit/s, again and again.
 func (r *run) slowProducers() {
 	batch := batchOf(-1, -1, kmsg.Record{Value: make([]byte, slowBatchBytes)})
-	frame := rig.Encode(produceRequest("slow", 1, batch))
+	frame := driver.Encode(produceRequest("slow", 1, batch))
 	for range r.units(r.plan.Requests, slowBatchBytes) {
 		conn := r.dial()
 		process.Must(r.t, conn.SetWriteBuffer(64<<10))
@@ -87,7 +87,7 @@ func (r *run) slowProducers() {
 }
 
 func (r *run) metadataClients() {
-	frame := rig.Encode(&kmsg.MetadataRequest{Version: 9})
+	frame := driver.Encode(&kmsg.MetadataRequest{Version: 9})
 	leastBytes := r.wideTopics * widePartitions * metadataPartitionBytes
 	for range r.units(r.plan.Responses, leastBytes) {
 		conn := r.dial()

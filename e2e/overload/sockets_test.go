@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/bench/rig"
+	"kaas/bench/driver"
 	"kaas/e2e/process"
 	"kaas/internal/testkit/testutil"
 )
@@ -36,7 +36,7 @@ func TestFullSockets(t *testing.T) {
 func (r *run) returningProducers() {
 	first := batchOf(-1, -1, kmsg.Record{Value: make([]byte, 20_000)})
 	second := batchOf(-1, -1, kmsg.Record{Value: make([]byte, 140_000)})
-	frames := [][]byte{rig.Encode(produceRequest("slow", 1, first)), rig.Encode(produceRequest("slow", 1, second))}
+	frames := [][]byte{driver.Encode(produceRequest("slow", 1, first)), driver.Encode(produceRequest("slow", 1, second))}
 	for range r.returning {
 		conn := r.dial()
 		produce := func(frame []byte) error {
@@ -64,7 +64,7 @@ func (r *run) flood(connections int) {
 	process.Must(r.t, err)
 	request := produceRequest("flood", 1, batchOf(-1, -1, kmsg.Record{}))
 	request.Acks = 0
-	frames := bytes.Repeat(rig.Encode(request), 500)
+	frames := bytes.Repeat(driver.Encode(request), 500)
 	for range connections {
 		conn := r.dial()
 		process.Must(r.t, conn.SetWriteBuffer(64<<10))
@@ -87,7 +87,7 @@ func (r *run) stalledConsumers(connections int) {
 	_, err := r.client().produce("slow", 1, batch)
 	process.Must(r.t, err)
 	r.slowBatches.Add(1)
-	frames := bytes.Repeat(rig.Encode(fetchRequest("slow", 1, 0)), 5)
+	frames := bytes.Repeat(driver.Encode(fetchRequest("slow", 1, 0)), 5)
 	for range connections {
 		conn := r.dial()
 		r.once("stalled consumer", func() error {

@@ -21,10 +21,10 @@ func linked(t *testing.T) []string {
 	return strings.Fields(string(out))
 }
 
-// Scenarios, results and the control plane belong to kaas-bench. bench frames uses the client of bench/rig.
+// Scenarios, results, the rig and the control plane belong to kaas-bench.
 func TestBenchmarksAreNotLinked(t *testing.T) {
 	t.Parallel()
-	allowed := []string{"kaas/bench/generator", "kaas/bench/pacing", "kaas/bench/rig"}
+	allowed := []string{"kaas/bench/driver", "kaas/bench/generator"}
 	for _, path := range linked(t) {
 		if strings.HasPrefix(path, "kaas/bench") && !slices.Contains(allowed, path) || strings.HasSuffix(path, "/kubeenv") {
 			t.Errorf("the binary links %s", path)

@@ -1,0 +1,56 @@
+package goals
+
+import "strings"
+
+// PageTable is one generated table of docs/benchmarks.md.
+type PageTable struct {
+	// Name is that of its marker comments.
+	Name string
+	// Rivals are compared with kaas in every row. Without any, a row has one value.
+	Rivals []Rival
+	// Across gives each load one line, and each label a column. Every load has the same labels.
+	Across bool
+	Rows   []PageRow
+}
+
+// Rival is a side whose column stands beside that of kaas.
+type Rival struct {
+	Side    string // as in the results
+	Heading string
+	// Verdict is the heading of the column that names the better side.
+	Verdict string
+}
+
+// PageRow is one figure of the results, with the words that a reader sees.
+type PageRow struct {
+	// Load says what ran, unless Label does.
+	Load  string
+	Label string
+
+	// Scenario and Figure are names in the results.
+	Scenario, Figure string
+	// Side is that of the row's first value. It is empty for kaas.
+	Side string
+	// Floor is the side that does the same work without a broker, if there is one.
+	Floor string
+	// Unit replaces that of the results. A count or a ratio needs one.
+	Unit string
+
+	// Claim is what the better broker has, in the README's conclusion.
+	Claim string
+	// Short is the label in the README's plot. A row without one is not drawn there.
+	Short string
+}
+
+// Command is the name with which --rows runs the row's scenario. A scenario with several loads adds
+// each load's name after a comma.
+func (r PageRow) Command() string {
+	name, _, _ := strings.Cut(r.Scenario, ", ")
+	return name
+}
+
+// The units of figures for which the results have none.
+const (
+	bytesUnit    = "bytes"
+	requestsUnit = "requests"
+)
