@@ -67,6 +67,15 @@ func TestRawLoop(t *testing.T) {
 	}
 }
 
+func TestCPUPerGB(t *testing.T) {
+	t.Parallel()
+	o := options{DataParent: t.TempDir(), Bytes: 8 << 20}
+	seconds, err := cpuPerGB(o, side{name: "raw", start: startRaw(rawMapped), acks: 1})
+	if err != nil || seconds <= 0 || math.IsInf(seconds, 0) {
+		t.Errorf("%v s/GB: %v", seconds, err)
+	}
+}
+
 func TestRow(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

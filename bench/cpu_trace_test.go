@@ -48,7 +48,7 @@ func TestSamplesOfThisRuntime(t *testing.T) {
 	testutil.Must(t, err)
 	counts := map[uint64]int{}
 	for _, s := range samples {
-		if slices.Contains(s.Stack, "kaas/bench/internal/cputrace.spin") {
+		if slices.Contains(s.Stack, "kaas/bench.spin") {
 			counts[s.Goroutine]++
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"kaas/bench/goals"
 )
 
-// pageGroup measures all that the README and docs/benchmarks.md show. Its parts are page-1, page-2
+// pageGroup measures all that the README and the benchmark pages show. Its parts are page-1, page-2
 // and so on.
 const pageGroup = "page"
 

@@ -2,9 +2,9 @@ package goals
 
 import "slices"
 
-// PageTables are all tables of docs/benchmarks.md. To publish a new figure, add its row here and its
-// scenario to PageParts. A new table also needs the lines "<!-- NAME: make bench-docs -->" and
-// "<!-- NAME end -->" in that page.
+// PageTables are all tables of docs/benchmarks.md and docs/reference/benchmarks.md. To publish a new
+// figure, add its row here and its scenario to PageParts. A new table also needs the lines
+// "<!-- NAME: make bench-docs -->" and "<!-- NAME end -->" in one of the pages.
 var PageTables = []PageTable{
 	cloudDiskTable, localDiskTable, defaultsTable, oneBrokerTable, clusterTable, bucketTable, shareTable, mirrorTable, firstUseTable,
 	stagesTable, linkTable, standbyTable,

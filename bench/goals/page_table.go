@@ -160,7 +160,7 @@ func acrossMarkdown(rows []measuredRow) string {
 	return markdown(cells, 1, len(cells[0])-1)
 }
 
-// tableBlock is a table of docs/benchmarks.md.
+// tableBlock is a table of the benchmark pages.
 func tableBlock(table PageTable, lines []Line) (string, error) {
 	rows, err := measuredRows(table, lines)
 	if err != nil {

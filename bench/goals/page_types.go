@@ -2,7 +2,7 @@ package goals
 
 import "strings"
 
-// PageTable is one generated table of docs/benchmarks.md.
+// PageTable is one generated table of the benchmark pages.
 type PageTable struct {
 	// Name is that of its marker comments.
 	Name string

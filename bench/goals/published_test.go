@@ -10,6 +10,9 @@ import (
 
 const repository = "../.."
 
+// documents are those that make bench-docs writes.
+var documents = []string{"README.md", "docs/benchmarks.md", "docs/reference/benchmarks.md"}
+
 func readText(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -46,7 +49,7 @@ func publishedResults(t *testing.T) []Line {
 func TestDocumentsShowThePublishedRuns(t *testing.T) {
 	t.Parallel()
 	lines := publishedResults(t)
-	for _, name := range []string{"README.md", "docs/benchmarks.md"} {
+	for _, name := range documents {
 		path := filepath.Join(repository, name)
 		want, err := withResults(path, lines)
 		if err != nil {
@@ -69,8 +72,10 @@ func TestDocumentsShowThePublishedRuns(t *testing.T) {
 
 func TestEveryBlockIsInADocument(t *testing.T) {
 	t.Parallel()
-	text := readText(t, filepath.Join(repository, "README.md")) +
-		readText(t, filepath.Join(repository, "docs/benchmarks.md"))
+	var text string
+	for _, name := range documents {
+		text += readText(t, filepath.Join(repository, name))
+	}
 	for name := range blocks() {
 		if name != "verdicts" && !strings.Contains(text, "<!-- "+name+": ") {
 			t.Errorf("no document has the marker comments of %s", name)
