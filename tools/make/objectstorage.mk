@@ -10,4 +10,4 @@ object-storage: $(if $(BINARY),,build)
 	KAAS_BIN=$(abspath $(or $(BINARY),kaas)) $(TEST) -tags objectstorage -count=1 -v -parallel 6 -timeout 30m ./internal/archive/stores ./e2e/objectstorage
 	KAAS_NIGHTLY= KAAS_BIN=$(abspath $(or $(BINARY),kaas)) $(TEST) -tags objectstorage -count=1 -v -parallel 2 -timeout 30m \
 		-run '$(if $(filter 1,$(KAAS_NIGHTLY)),.,$(AZURITE_TESTS))' ./e2e/objectstorage -server=azurite
-	KAAS_BIN=$(abspath $(or $(BINARY),kaas)) $(TEST) -tags e2e,objectstorage -count=1 -v -parallel 8 -timeout 10m -run '^TestTieringAsKafka$$' ./e2e
+	KAAS_BIN=$(abspath $(or $(BINARY),kaas)) $(TEST) -tags e2e,objectstorage -count=1 -v -parallel 8 -timeout 10m -run '^Test(TieringAsKafka|ExamplesOfTheProductionGuide)$$' ./e2e
