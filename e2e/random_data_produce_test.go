@@ -111,7 +111,7 @@ func refusesAll(r *kmsg.ProduceResponse) bool {
 }
 
 // stricter ends a walk at a batch that only Kafka takes: one with wrong offset deltas, or a compressed one with a wrong record
-// length (docs/compatibility.md). The logs can't be compared any more.
+// length (docs/reference/differences.md). The logs can't be compared any more.
 func stricter(err error, parts []writtenPart) error {
 	if err != nil && strings.HasPrefix(err.Error(), "DIFFERENCE") && slices.ContainsFunc(parts, func(p writtenPart) bool { return p.batch.stricter }) {
 		return errEnd{"known: kaas refuses wrong offset deltas and record lengths in every batch"}

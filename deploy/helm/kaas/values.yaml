@@ -180,7 +180,7 @@ restore:
 # Copies topics and group offsets from another Kafka or kaas (docs/mirroring.md). In config, mirror.sync.interval.ms sets
 # how often topics and group offsets are copied.
 mirror:
-  # A Secret whose key client.properties has the source's bootstrap.servers and login (docs/client-files.md). Its other
+  # A Secret whose key client.properties has the source's bootstrap.servers and login (docs/reference/client-files.md). Its other
   # keys, such as key stores, are files in /etc/kaas-mirror. A change needs no restart. Empty: no mirroring.
   sourceSecret: ""
   # Regular expressions that match whole names. Empty groups copies no offsets.

@@ -98,7 +98,7 @@ func (c *Config) checkKeys() error {
 		case value == "", hasProtocol && listed("producer. consumer. admin. confluent. listener.name.", key):
 			unknown = append(unknown, name)
 		case aboutSecurity.MatchString(key) || isProtocol(value):
-			return fmt.Errorf("the security setting %s is not supported; correct or remove it (docs/client-files.md lists the keys)", name)
+			return fmt.Errorf("the security setting %s is not supported; correct or remove it (docs/reference/client-files.md lists the keys)", name)
 		default:
 			unknown = append(unknown, name)
 		}

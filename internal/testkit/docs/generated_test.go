@@ -30,6 +30,7 @@ func TestGeneratedDocuments(t *testing.T) {
 	files["docs/reference/protocol.md"] = Protocol(slices.Concat((&broker.Broker{}).APIs(), (&admin.Admin{}).APIs()))
 	files["docs/reference/metrics.md"] = Metrics()
 	files["docs/reference/limits.md"] = limits
+	files["docs/reference/resources.md"] = Resources()
 	for path, want := range files {
 		if err := CheckOrWrite(filepath.Join(repository, path), want); err != nil {
 			t.Error(err)
