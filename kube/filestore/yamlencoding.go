@@ -12,7 +12,7 @@ const byteOrderMark = textenc.ByteOrderMark
 // is UTF-16, ends its lines with CR alone, or has byte order marks of files that were joined
 // is converted; the store writes such a file back in the converted form.
 func decodedText(content string) string {
-	if textenc.UTF16Order(content) != nil {
+	if !strings.HasPrefix(content, byteOrderMark) { // the mark of UTF-8 is written back
 		if text, err := textenc.Decode(content); err == nil { // else parse reports it
 			content = text
 		}

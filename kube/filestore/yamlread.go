@@ -15,7 +15,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"kaas/internal/base/limits"
-	"kaas/internal/base/textenc"
 )
 
 // All YAML is read here, in two steps that are each bounded. The library parses a document
@@ -40,8 +39,8 @@ func (r *yamlReader) parse(text string) (*yaml.Node, error) {
 	if r.values += values; r.values > limits.YAMLFileValues {
 		return nil, fmt.Errorf("YAML: the file has more than %d keys and values; split it", limits.YAMLFileValues)
 	}
-	if textenc.UTF16Order(text) != nil { // the parser would decode it, behind the checks here
-		return nil, errors.New("YAML: the text is damaged UTF-16, or mixes encodings; save the file as UTF-8")
+	if err := checkUTF8(text); err != nil {
+		return nil, err
 	}
 	if hasTagDirective(text) {
 		return nil, errors.New("YAML: %TAG directives are not supported; remove that line")
@@ -64,6 +63,19 @@ func (r *yamlReader) parse(text string) (*yaml.Node, error) {
 		return nil, errors.New("a resource must be a mapping")
 	}
 	return document.Content[0], nil
+}
+
+// checkUTF8 comes before the parser, which would decode UTF-16 behind the other checks.
+func checkUTF8(text string) error {
+	number := 0
+	for line := range strings.Lines(text) {
+		number++
+		if !utf8.ValidString(line) || strings.ContainsRune(line, 0) {
+			return fmt.Errorf("YAML: line %d is not UTF-8: it has another encoding, damaged UTF-16, "+
+				"or UTF-16 without a byte order mark; save the file as UTF-8", number)
+		}
+	}
+	return nil
 }
 
 // hasTagDirective: the parser copies a directive's prefix into every node that uses it.
@@ -124,8 +136,6 @@ func syntaxError(text string, err error) error {
 		number++
 		indent := line[:len(line)-len(strings.TrimLeft(line, " \t\u00a0"))]
 		switch {
-		case !utf8.ValidString(line):
-			return fmt.Errorf("YAML: line %d is not UTF-8; save the file as UTF-8", number)
 		case strings.HasPrefix(line, "%YAML 1.2"):
 			return errors.New("YAML: manifests are YAML 1.1, as for kubectl; remove the line %YAML 1.2")
 		case strings.HasPrefix(line, "<<<<<<<"):

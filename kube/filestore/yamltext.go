@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/textenc"
 	"kaas/meta"
 )
 
@@ -24,7 +25,7 @@ func splitDocuments(text string) []string {
 	var segments []string
 	start, at, afterDirective := 0, 0, false
 	for line := range strings.Lines(text) {
-		separator, directive := isSeparator(line), strings.HasPrefix(strings.TrimPrefix(line, byteOrderMark), "%YAML ")
+		separator, directive := isSeparator(line), strings.HasPrefix(textenc.TrimMark(line), "%YAML ")
 		if at > start && (separator || directive) && !afterDirective && len(segments) < limits.ResourceFileDocuments {
 			segments = append(segments, text[start:at])
 			start = at
@@ -36,7 +37,7 @@ func splitDocuments(text string) []string {
 }
 
 func isSeparator(line string) bool {
-	rest, ok := strings.CutPrefix(strings.TrimPrefix(line, byteOrderMark), "---")
+	rest, ok := strings.CutPrefix(textenc.TrimMark(line), "---")
 	return ok && (rest == "" || strings.ContainsRune(" \t\r\n", rune(rest[0])))
 }
 

@@ -28,8 +28,6 @@ type property struct {
 // propertiesSpace is what java.util.Properties takes for white space.
 const propertiesSpace = " \t\f"
 
-const byteOrderMark = textenc.ByteOrderMark
-
 // readProperties returns the properties of a file in their order. Errors never quote its text.
 func readProperties(path string) ([]property, error) {
 	data, err := readSmallFile(path)
@@ -72,11 +70,11 @@ func parseProperties(data []byte) ([]property, error) {
 	// The added line end closes a continuation at the end of the file.
 	for line := range strings.SplitSeq(text+"\n", "\n") {
 		number++
-		if strings.ContainsRune(line, 0) {
-			return nil, fmt.Errorf("line %d has a NUL byte, so the file is not text or mixes encodings; save it as UTF-8", number)
+		line = textenc.TrimMark(line) // files that were concatenated have a mark in the middle
+		if !utf8.ValidString(line) {
+			line = textenc.DecodeLatin1(line) // the encoding of java.util.Properties
 		}
-		// Files that were concatenated have a byte order mark in the middle.
-		line = strings.TrimLeft(decodeLatin1(strings.TrimPrefix(line, byteOrderMark)), propertiesSpace)
+		line = strings.TrimLeft(line, propertiesSpace)
 		if logical.Len() == 0 {
 			if line == "" || line[0] == '#' || line[0] == '!' {
 				continue
@@ -102,19 +100,6 @@ func parseProperties(data []byte) ([]property, error) {
 		properties = append(properties, property{key, value, first})
 	}
 	return properties, nil
-}
-
-// decodeLatin1 reads a line that is not valid UTF-8 as ISO 8859-1, the encoding of
-// java.util.Properties.
-func decodeLatin1(line string) string {
-	if utf8.ValidString(line) {
-		return line
-	}
-	runes := make([]rune, len(line))
-	for i := range len(line) {
-		runes[i] = rune(line[i])
-	}
-	return string(runes)
 }
 
 // splitProperty splits at the first "=", ":" or white space that is not escaped.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"kaas/internal/base/textenc"
 )
 
 func propertyMap(data []byte) (map[string]string, error) {
@@ -50,14 +52,12 @@ func TestPropertiesAreReadAsInJava(t *testing.T) {
 		"a=${b}\nb=${a}":                {"a": "${b}", "b": "${a}"},
 	} {
 		for name, data := range map[string][]byte{
-			"LF":               []byte(text),
-			"CRLF":             []byte(strings.ReplaceAll(text, "\n", "\r\n")),
-			"CR":               []byte(strings.ReplaceAll(text, "\n", "\r")),
-			"BOM":              []byte(byteOrderMark + text),
-			"UTF-16LE":         inUTF16(binary.LittleEndian, byteOrderMark+strings.ReplaceAll(text, "\n", "\r\n")),
-			"UTF-16BE":         inUTF16(binary.BigEndian, byteOrderMark+text),
-			"UTF-16LE, no BOM": inUTF16(binary.LittleEndian, text),
-			"UTF-16BE, no BOM": inUTF16(binary.BigEndian, text),
+			"LF":       []byte(text),
+			"CRLF":     []byte(strings.ReplaceAll(text, "\n", "\r\n")),
+			"CR":       []byte(strings.ReplaceAll(text, "\n", "\r")),
+			"BOM":      []byte(textenc.ByteOrderMark + text),
+			"UTF-16LE": inUTF16(binary.LittleEndian, textenc.ByteOrderMark+strings.ReplaceAll(text, "\n", "\r\n")),
+			"UTF-16BE": inUTF16(binary.BigEndian, textenc.ByteOrderMark+text),
 		} {
 			if got, err := propertyMap(data); err != nil || !maps.Equal(got, want) {
 				t.Errorf("%q in %s: %q, %v; want %q", text, name, got, err, want)
@@ -68,7 +68,7 @@ func TestPropertiesAreReadAsInJava(t *testing.T) {
 
 func TestPropertiesInUTF8AndLatin1(t *testing.T) {
 	t.Parallel()
-	got, err := propertyMap([]byte("a=Z\xfcrich\nb=Zürich\n" + byteOrderMark + "c=3"))
+	got, err := propertyMap([]byte("a=Z\xfcrich\nb=Zürich\n" + textenc.ByteOrderMark + "c=3"))
 	if want := map[string]string{"a": "Zürich", "b": "Zürich", "c": "3"}; err != nil || !maps.Equal(got, want) {
 		t.Errorf("%q, %v", got, err)
 	}
@@ -76,12 +76,13 @@ func TestPropertiesInUTF8AndLatin1(t *testing.T) {
 
 func TestDamagedPropertiesAreAnError(t *testing.T) {
 	t.Parallel()
-	wide := string(inUTF16(binary.LittleEndian, byteOrderMark+"a=1\r\n"))
+	wide := string(inUTF16(binary.LittleEndian, textenc.ByteOrderMark+"a=1\r\n"))
 	for text, want := range map[string]string{
 		"a=1\nb=C:\\users\\secret": `line 2: \u`,
 		"a=\\u123":                 `line 1: \u`,
 		"a=\\u+123":                `line 1: \u`,
 		"a=1\nb=2\n" + wide:        "line 3 has a NUL byte",
+		wide[2:]:                   "UTF-16 without a byte order mark",
 		wide + "secret=22\n":       "mixes encodings",
 		wide + "secret=2\n":        "mixes encodings",
 	} {

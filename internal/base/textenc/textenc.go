@@ -1,15 +1,19 @@
-// Package textenc converts the UTF-16 that programs on Windows write to UTF-8.
+// Package textenc turns the bytes of a text file into UTF-8. A byte order mark names the encoding,
+// and text without one stays as it is.
 package textenc
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
+	"slices"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // ByteOrderMark is in UTF-8.
@@ -18,74 +22,76 @@ const ByteOrderMark = "\ufeff"
 // ErrEncoding is the error for text that cannot be converted.
 var ErrEncoding = errors.New("the text is UTF-32, damaged UTF-16, or mixes encodings; save it as UTF-8")
 
-// UTF16Order detects UTF-16 as the YAML specification does: by a byte order mark, or by the zero
-// byte of a first character in ASCII. It is nil for other text.
-func UTF16Order(text string) binary.ByteOrder {
-	switch {
-	case len(text) < 2 || strings.HasPrefix(text, "\x00\x00"):
-		return nil
-	case strings.HasPrefix(text, "\xff\xfe") || text[1] == 0:
-		return binary.LittleEndian
-	case strings.HasPrefix(text, "\xfe\xff") || text[0] == 0:
-		return binary.BigEndian
-	}
-	return nil
+// NewReader returns in without its byte order mark, and converts it if that is the mark of UTF-16.
+// It does not wait for input beyond a complete line.
+func NewReader(in io.Reader) io.Reader {
+	return transform.NewReader(in, &strictDecoder{Transformer: unicode.BOMOverride(transform.Nop)})
 }
 
-// Decode returns the content of a text file without its byte order mark, and converts it if it is UTF-16.
-func Decode(text string) (string, error) {
-	if order := UTF16Order(text); order != nil {
-		decoded, err := io.ReadAll(NewUTF16Reader(bufio.NewReader(strings.NewReader(text)), order))
-		if err != nil {
-			return "", err
+// Decode does the same for the content of a file, and refuses a NUL byte.
+func Decode(content string) (string, error) {
+	var decoded strings.Builder
+	decoded.Grow(len(content))
+	if _, err := io.Copy(&decoded, NewReader(strings.NewReader(content))); err != nil {
+		return "", err
+	}
+	if before, _, found := strings.Cut(decoded.String(), "\x00"); found {
+		return "", fmt.Errorf("line %d has a NUL byte, so the file is not text, mixes encodings, "+
+			"or is UTF-16 without a byte order mark; save it as UTF-8", 1+strings.Count(before, "\n"))
+	}
+	return decoded.String(), nil
+}
+
+// DecodeLatin1 converts ISO 8859-1.
+func DecodeLatin1(text string) string {
+	decoded, _ := charmap.ISO8859_1.NewDecoder().String(text) // every byte is a character
+	return decoded
+}
+
+// TrimMark is for text that is UTF-8 already, but may have been copied from the start of a file.
+func TrimMark[T string | []byte](text T) T {
+	if len(text) >= len(ByteOrderMark) && string(text[:len(ByteOrderMark)]) == ByteOrderMark {
+		return text[len(ByteOrderMark):]
+	}
+	return text
+}
+
+// strictDecoder fails on damaged UTF-16. The library alone would put other characters into a record
+// or a password, and report nothing.
+type strictDecoder struct {
+	transform.Transformer
+	started bool
+	// tail has the last four bytes that were converted.
+	tail []byte
+}
+
+func (d *strictDecoder) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
+	// The library waits for the three bytes of a mark, which would hold back a shorter first line.
+	isShortLine := !d.started && len(src) < len(ByteOrderMark) && bytes.Contains(src, []byte("\n"))
+	written, read, err = d.Transformer.Transform(dst, src, atEOF || isShortLine)
+	d.started = d.started || read > 0
+	in, out := src[:read], dst[:written]
+	if converted := !bytes.Equal(in, out) && !bytes.Equal(TrimMark(in), out); converted {
+		if isDamaged(in, out) {
+			return bytes.IndexAny(out, "\x00\ufffd"), read, ErrEncoding
 		}
-		text = string(decoded)
+		d.tail = append(d.tail, in[max(read-4, 0):]...)
+		d.tail = d.tail[max(len(d.tail)-4, 0):]
 	}
-	return strings.TrimPrefix(text, ByteOrderMark), nil
+	// A line of ASCII that was appended to UTF-16 reads as CJK characters without a line end.
+	if atEOF && err == nil && len(d.tail) == 4 && d.tail[3] == '\n' && slices.Min(d.tail) >= '\t' {
+		err = ErrEncoding
+	}
+	return written, read, err
 }
 
-// utf16Reader converts UTF-16 to UTF-8. Damage is an error, where library decoders would put U+FFFD
-// into a record or a password.
-type utf16Reader struct {
-	in    *bufio.Reader
-	order binary.ByteOrder
-	out   bytes.Buffer
-	// last holds the last four bytes of the input.
-	last [4]byte
-	err  error
-}
-
-// NewUTF16Reader returns in as UTF-8, including a byte order mark. It waits for no more input than it needs.
-func NewUTF16Reader(in *bufio.Reader, order binary.ByteOrder) io.Reader {
-	return &utf16Reader{in: in, order: order}
-}
-
-func (u *utf16Reader) Read(p []byte) (int, error) {
-	for u.err == nil && u.out.Len() < len(p) && (u.out.Len() == 0 || u.in.Buffered() >= 2) {
-		r := u.unit()
-		if u.err == nil && utf16.IsSurrogate(r) {
-			if r = utf16.DecodeRune(r, u.unit()); r == utf8.RuneError {
-				u.err = ErrEncoding
-			}
-		}
-		if u.err == nil {
-			u.out.WriteRune(r)
+// isDamaged reports whether out has a U+FFFD that in does not have, or a NUL as UTF-32 leaves.
+func isDamaged(in, out []byte) bool {
+	replaced := bytes.Count(out, []byte(string(utf8.RuneError)))
+	for unit := range slices.Chunk(in, 2) {
+		if string(unit) == "\xfd\xff" || string(unit) == "\xff\xfd" {
+			replaced--
 		}
 	}
-	if u.out.Len() == 0 {
-		return 0, u.err
-	}
-	return u.out.Read(p)
-}
-
-func (u *utf16Reader) unit() rune {
-	previous := u.last
-	copy(u.last[:2], previous[2:])
-	_, u.err = io.ReadFull(u.in, u.last[2:])
-	// A line of ASCII that was appended to the file reads as CJK characters without a line end.
-	appended := u.err == io.EOF && previous[3] == '\n' && min(previous[0], previous[1], previous[2]) >= '\t'
-	if u.err == io.ErrUnexpectedEOF || appended {
-		u.err = ErrEncoding
-	}
-	return rune(u.order.Uint16(u.last[2:]))
+	return replaced > 0 || bytes.IndexByte(out, 0) >= 0
 }

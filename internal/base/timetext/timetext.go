@@ -30,7 +30,7 @@ var (
 // Parse reads a date with an optional time and zone, a Unix time, or an age before now. Without
 // a zone, that of now applies. Text that has two plausible meanings is an error.
 func Parse(text string, now time.Time) (at time.Time, err error) {
-	trimmed := strings.Join(strings.Fields(strings.TrimPrefix(text, textenc.ByteOrderMark)), " ")
+	trimmed := strings.Join(strings.Fields(textenc.TrimMark(text)), " ")
 	if number := numberPattern.FindStringSubmatch(trimmed); number != nil {
 		at, err = parseUnixTime(number[1] != "", number[2], number[3], now)
 	} else if age, ok := parseAge(trimmed); ok {

@@ -10,6 +10,7 @@ import (
 
 	"kaas/internal/base/contain"
 	"kaas/internal/base/limits"
+	"kaas/internal/base/textenc"
 	"kaas/internal/registry/format"
 	"kaas/internal/registry/format/avro"
 	"kaas/internal/registry/format/jsonschema"
@@ -18,8 +19,6 @@ import (
 
 // ErrTooLarge is wrapped by the error for a schema that exceeds the limit of bytes or references.
 var ErrTooLarge = errors.New("the schema is too large")
-
-const byteOrderMark = "\ufeff"
 
 // Parse contains panics, and applies the limits that all formats share. The empty type is Avro.
 func Parse(t format.Type, in format.Input) (format.Schema, error) {
@@ -88,7 +87,7 @@ func parserOf(t format.Type) (func(format.Input) (format.Schema, error), error) 
 
 // cleaned returns the input without byte-order marks. It leaves the caller's references alone.
 func cleaned(in format.Input) (_ format.Input, err error) {
-	if err := checkSize(len(strings.TrimPrefix(in.Text, byteOrderMark)), in.References); err != nil {
+	if err := checkSize(len(textenc.TrimMark(in.Text)), in.References); err != nil {
 		return in, err
 	}
 	if in.Text, err = cleanedText(in.Text); err != nil {
@@ -109,7 +108,7 @@ func cleanedReferences(references []format.Reference) (_ []format.Reference, err
 }
 
 func cleanedText(text string) (string, error) {
-	text = strings.TrimPrefix(text, byteOrderMark)
+	text = textenc.TrimMark(text)
 	switch {
 	case !utf8.ValidString(text):
 		return "", errors.New("is not UTF-8; save the file with that encoding")

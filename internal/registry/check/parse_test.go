@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/textenc"
 	"kaas/internal/registry/format"
 	"kaas/internal/testkit/testutil"
 )
@@ -20,9 +21,9 @@ func TestSchemasAsPeopleSaveThem(t *testing.T) {
 	} {
 		want := mustParse(t, schemaType, clean)
 		windows := strings.ReplaceAll(clean, "\n", "\r\n")
-		for _, saved := range []string{byteOrderMark + clean, windows, byteOrderMark + windows} {
+		for _, saved := range []string{textenc.ByteOrderMark + clean, windows, textenc.ByteOrderMark + windows} {
 			got := mustParse(t, schemaType, saved)
-			if got.Identity() != want.Identity() || got.LookupKey() != want.LookupKey() || strings.Contains(got.Text(), byteOrderMark) {
+			if got.Identity() != want.Identity() || got.LookupKey() != want.LookupKey() || strings.Contains(got.Text(), textenc.ByteOrderMark) {
 				t.Errorf("%s: %q is stored as %q", schemaType, saved, got.Text())
 			}
 		}
@@ -31,7 +32,7 @@ func TestSchemasAsPeopleSaveThem(t *testing.T) {
 
 func TestByteOrderMarkOfAReference(t *testing.T) {
 	t.Parallel()
-	saved := byteOrderMark + order(`"int"`)
+	saved := textenc.ByteOrderMark + order(`"int"`)
 	in := format.Input{Text: `"Order"`, References: []format.Reference{{Name: "Order", Text: saved}}}
 	_, err := Parse("", in)
 	testutil.Must(t, err)
@@ -43,7 +44,7 @@ func TestByteOrderMarkOfAReference(t *testing.T) {
 func TestSharedLimits(t *testing.T) {
 	t.Parallel()
 	padded := func(sizeBytes int) string { return `"int"` + strings.Repeat(" ", sizeBytes-len(`"int"`)) }
-	mustParse(t, format.Avro, byteOrderMark+padded(limits.RegistrySchemaBytes))
+	mustParse(t, format.Avro, textenc.ByteOrderMark+padded(limits.RegistrySchemaBytes))
 	half := padded(limits.RegistrySchemaBytes/2 + 1)
 	for _, c := range []struct {
 		in       format.Input

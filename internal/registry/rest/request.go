@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/textenc"
 	"kaas/internal/base/transfer"
 	"kaas/internal/registry/format"
 	"kaas/internal/registry/service"
@@ -121,7 +122,7 @@ func (c *call) readBody() (body []byte, err error) {
 	case err != nil:
 		return nil, failure(http.StatusBadRequest, "The body of the request cannot be read: %v.", err)
 	}
-	return bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff"))), nil
+	return bytes.TrimSpace(textenc.TrimMark(body)), nil
 }
 
 // decodeBody ignores unknown members.

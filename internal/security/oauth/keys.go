@@ -1,7 +1,6 @@
 package oauth
 
 import (
-	"bytes"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -17,6 +16,8 @@ import (
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"kaas/internal/base/textenc"
 )
 
 // minRSABits is what RFC 7518 requires.
@@ -32,11 +33,12 @@ type webKey struct {
 
 // parseKeys skips keys that cannot verify a signature, as RFC 7517 asks for unknown ones. It says
 // why, except for keys that are meant for encryption.
-func parseKeys(text []byte) (keys []jose.JSONWebKey, skipped []string, err error) {
+func parseKeys(content []byte) (keys []jose.JSONWebKey, skipped []string, err error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if json.Unmarshal(bytes.TrimPrefix(text, []byte("\uFEFF")), &set) != nil || set.Keys == nil {
+	text, err := textenc.Decode(string(content))
+	if err != nil || json.Unmarshal([]byte(text), &set) != nil || set.Keys == nil {
 		return nil, nil, errors.New("the content is not a JSON Web Key Set")
 	}
 	for i, raw := range set.Keys {

@@ -21,6 +21,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/redact"
+	"kaas/internal/base/textenc"
 	"kaas/internal/security/tlsconfig"
 )
 
@@ -127,8 +128,8 @@ func readToken(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	token, err := io.ReadAll(io.LimitReader(f, limits.ClientSecretBytes))
-	return strings.TrimSpace(strings.TrimPrefix(string(token), "\uFEFF")), errors.Join(err, f.Close())
+	token, err := io.ReadAll(textenc.NewReader(io.LimitReader(f, limits.ClientSecretBytes)))
+	return strings.TrimSpace(string(token)), errors.Join(err, f.Close())
 }
 
 func requestToken(ctx context.Context, credentials *clientcredentials.Config) (string, error) {

@@ -12,6 +12,7 @@ var libraries = map[string]group{
 	"golang.org/x/sync":      module,
 	"golang.org/x/sys":       module,
 	"github.com/google/uuid": module,
+	"golang.org/x/text":      dirs("internal/base/textenc"),
 
 	"github.com/twmb/franz-go/pkg/kbin": speaksKafka,
 	"github.com/twmb/franz-go/pkg/kerr": speaksKafka,

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/base/textenc"
 	"kaas/internal/message/schema"
 )
 
@@ -226,7 +227,7 @@ func (p *producer) send(ctx context.Context, input io.Reader) error {
 			return nil
 		case err == errTooLong:
 			return p.tooLarge(number)
-		case err == errEncoding && p.Input == "lines":
+		case err == textenc.ErrEncoding && p.Input == "lines":
 			return fmt.Errorf("line %d of the input: %w, or send binary data with --input binary-lines or raw", number, err)
 		case err != nil:
 			return fmt.Errorf("line %d of the input: %w", number, err)

@@ -55,7 +55,7 @@ func readProfiles() (*profiles, error) {
 	}
 	text, err := textenc.Decode(string(data))
 	if err == nil {
-		decoder := json.NewDecoder(strings.NewReader(strings.TrimPrefix(text, byteOrderMark)))
+		decoder := json.NewDecoder(strings.NewReader(text))
 		decoder.DisallowUnknownFields()
 		err = decoder.Decode(all)
 	}

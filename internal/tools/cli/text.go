@@ -3,7 +3,6 @@ package cli
 import (
 	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"io"
 	"unicode/utf8"
@@ -11,16 +10,9 @@ import (
 	"kaas/internal/base/textenc"
 )
 
-const (
-	byteOrderMark = textenc.ByteOrderMark
-	// inputBufferBytes is also how much of the first line is used to detect the encoding.
-	inputBufferBytes = 64 << 10
-)
+const inputBufferBytes = 64 << 10
 
-var (
-	errTooLong  = errors.New("too long")
-	errEncoding = textenc.ErrEncoding
-)
+var errTooLong = errors.New("too long")
 
 // lineReader splits a stream into the lines that an editor would show. It converts UTF-16, and drops
 // byte order marks and the CR of CRLF. CR alone ends a line only in input without any LF, because it
@@ -35,6 +27,9 @@ type lineReader struct {
 }
 
 func newLineReader(in io.Reader, maxBytes int, verbatim bool) *lineReader {
+	if !verbatim {
+		in = textenc.NewReader(bufio.NewReaderSize(in, inputBufferBytes))
+	}
 	return &lineReader{in: bufio.NewReaderSize(in, inputBufferBytes), maxBytes: maxBytes, verbatim: verbatim}
 }
 
@@ -43,11 +38,6 @@ func (r *lineReader) next() ([]byte, error) {
 	first := r.end == 0 && !r.verbatim
 	if r.end == 0 {
 		r.end = '\n'
-	}
-	if first {
-		if err := r.detectEncoding(); err != nil {
-			return nil, err
-		}
 	}
 	line, err := r.read()
 	if first && (err == io.EOF || err == errTooLong) && bytes.IndexByte(line, '\n') < 0 && bytes.IndexByte(line, '\r') >= 0 && !isBinary(line) {
@@ -62,12 +52,12 @@ func (r *lineReader) next() ([]byte, error) {
 		return nil, err
 	}
 	// PowerShell's >> appends UTF-16 to a file of any encoding.
-	if rest, marked := bytes.CutPrefix(line, []byte("\xff\xfe")); marked && !r.verbatim && isUTF16Line(append(bytes.Clone(rest), 0), binary.LittleEndian) {
-		return nil, errEncoding
+	if !r.verbatim && bytes.HasPrefix(line, []byte("\xff\xfe")) && bytes.IndexByte(line, 0) >= 0 {
+		return nil, textenc.ErrEncoding
 	}
 	line = bytes.TrimSuffix(line, []byte{r.end})
 	// Files that were concatenated have a mark in the middle.
-	if text := bytes.TrimPrefix(bytes.TrimSuffix(line, []byte("\r")), []byte(byteOrderMark)); len(text) < len(line) && !r.verbatim && !isBinary(text) {
+	if text := textenc.TrimMark(bytes.TrimSuffix(line, []byte("\r"))); len(text) < len(line) && !r.verbatim && !isBinary(text) {
 		line = text
 	}
 	if err == io.EOF {
@@ -102,52 +92,3 @@ func isBinary(data []byte) bool {
 }
 
 func isControl(r rune) bool { return r < ' ' && r != '\t' && r != '\r' && r != '\n' }
-
-// detectEncoding waits for no more than the first line, so that a slow writer's records are not held back.
-func (r *lineReader) detectEncoding() error {
-	var start []byte
-	var err error
-	for err == nil && len(start) < inputBufferBytes && bytes.IndexByte(start, '\n') < 0 {
-		start, err = r.in.Peek(max(len(start)+1, r.in.Buffered()))
-	}
-	if err == nil {
-		start, err = r.in.Peek(r.in.Buffered())
-	}
-	if err == io.EOF { // Peek has consumed it
-		r.in = bufio.NewReaderSize(bytes.NewReader(start), inputBufferBytes)
-	} else if err != nil {
-		return err
-	}
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(start, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(start, []byte("\x00\x00\xfe\xff")):
-		return errEncoding
-	case bytes.HasPrefix(start, []byte("\xff\xfe")), isUTF16Line(start, binary.LittleEndian):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(start, []byte("\xfe\xff")), isUTF16Line(start, binary.BigEndian):
-		order = binary.BigEndian
-	default:
-		return nil
-	}
-	r.in = bufio.NewReaderSize(textenc.NewUTF16Reader(r.in, order), inputBufferBytes)
-	return nil
-}
-
-// isUTF16Line recognizes UTF-16 without a byte order mark: its first line that is not empty is mostly
-// ASCII, and has no control character.
-func isUTF16Line(data []byte, order binary.ByteOrder) bool {
-	units, ascii := 0, 0
-	for ; len(data) >= 2; data = data[2:] {
-		unit := rune(order.Uint16(data))
-		if isControl(unit) {
-			return false
-		}
-		if units++; unit < utf8.RuneSelf {
-			ascii++
-		}
-		if (unit == '\n' || unit == '\r') && units > 2 {
-			return 2*ascii > units
-		}
-	}
-	return len(data) == 0 && units >= 2 && 2*ascii > units
-}

@@ -9,6 +9,7 @@ import (
 	"testing/iotest"
 	"unicode/utf16"
 
+	"kaas/internal/base/textenc"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -24,10 +25,9 @@ func inUTF16(order binary.AppendByteOrder, text string) string {
 func asSaved(text string) []string {
 	var forms []string
 	for _, end := range []string{"\n", "\r\n", "\r"} {
-		for _, mark := range []string{"", byteOrderMark} {
-			form := mark + strings.ReplaceAll(text, "\n", end)
-			forms = append(forms, form, inUTF16(binary.LittleEndian, form), inUTF16(binary.BigEndian, form))
-		}
+		plain := strings.ReplaceAll(text, "\n", end)
+		marked := textenc.ByteOrderMark + plain
+		forms = append(forms, plain, marked, inUTF16(binary.LittleEndian, marked), inUTF16(binary.BigEndian, marked))
 	}
 	return forms
 }
@@ -55,7 +55,7 @@ func TestLinesAsAnEditorShowsThem(t *testing.T) {
 	}
 	for input, want := range map[string][]string{
 		"":                               nil,
-		byteOrderMark:                    nil,
+		textenc.ByteOrderMark:            nil,
 		"\ufeffa\r\n\ufeffb\n":           {"a", "b"},
 		"sp\xe4t\r\n":                    {"sp\xe4t"},
 		"a\rb\n":                         {"a\rb"},
@@ -69,9 +69,9 @@ func TestLinesAsAnEditorShowsThem(t *testing.T) {
 			t.Errorf("%q: got %q, %v", input, got, err)
 		}
 	}
-	wide := inUTF16(binary.LittleEndian, byteOrderMark+"a\r\n")
+	wide := inUTF16(binary.LittleEndian, textenc.ByteOrderMark+"a\r\n")
 	for _, input := range []string{wide + "b", wide + "bcd\n", wide + "\x00\xd8b\x00", "\xff\xfe\x00\x00a\x00\x00\x00"} {
-		if got, err := allLines(strings.NewReader(input), false); err != errEncoding || len(got) > 1 {
+		if got, err := allLines(strings.NewReader(input), false); err != textenc.ErrEncoding || len(got) > 1 {
 			t.Errorf("%q: got %q, %v", input, got, err)
 		}
 	}
@@ -82,7 +82,7 @@ func TestLinesAsAnEditorShowsThem(t *testing.T) {
 
 func TestLineDoesNotWaitForTheNext(t *testing.T) {
 	t.Parallel()
-	for _, input := range []string{"a\n", inUTF16(binary.LittleEndian, byteOrderMark+"a\r\n")} {
+	for _, input := range []string{"a\n", inUTF16(binary.LittleEndian, textenc.ByteOrderMark+"a\r\n")} {
 		in := io.MultiReader(strings.NewReader(input), readerFunc(func([]byte) (int, error) {
 			t.Errorf("%q: read past the line", input)
 			return 0, io.EOF
@@ -105,7 +105,7 @@ func TestReadPassword(t *testing.T) {
 			t.Errorf("%q: got %q, %v", form, got, err)
 		}
 	}
-	for _, input := range append(asSaved("one\ntwo\n"), "", byteOrderMark+"\r\n", "\none", "a\x00\x00b", "s\xe9cret", "\xff\xfea", strings.Repeat("x", 70_000)) {
+	for _, input := range append(asSaved("one\ntwo\n"), "", textenc.ByteOrderMark+"\r\n", "\none", "a\x00\x00b", "p\x00w\x00", "s\xe9cret", "\xff\xfea", strings.Repeat("x", 70_000)) {
 		if got, err := ReadPassword(Options{In: strings.NewReader(input)}, ""); err == nil {
 			t.Errorf("%.20q was read as %.20q", input, got)
 		}
@@ -114,8 +114,8 @@ func TestReadPassword(t *testing.T) {
 
 func TestAppendedUTF16IsRefused(t *testing.T) {
 	t.Parallel()
-	input := "first\n" + inUTF16(binary.LittleEndian, byteOrderMark+"a\r\nb\r\n")
-	if lines, err := allLines(strings.NewReader(input), false); err != errEncoding || !slices.Equal(lines, []string{"first"}) {
+	input := "first\n" + inUTF16(binary.LittleEndian, textenc.ByteOrderMark+"a\r\nb\r\n")
+	if lines, err := allLines(strings.NewReader(input), false); err != textenc.ErrEncoding || !slices.Equal(lines, []string{"first"}) {
 		t.Errorf("got %q, %v", lines, err)
 	}
 }

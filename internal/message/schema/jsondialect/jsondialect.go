@@ -13,6 +13,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/base/textenc"
 )
 
 const (
@@ -112,7 +113,7 @@ func (c *Compiled) compile(defaultDraft *jsonschema.Draft) error {
 }
 
 func unmarshal(text string) (any, error) {
-	return jsonschema.UnmarshalJSON(strings.NewReader(strings.TrimPrefix(text, "\ufeff")))
+	return jsonschema.UnmarshalJSON(strings.NewReader(textenc.TrimMark(text)))
 }
 
 func (c *Compiled) parse(location, text string) (any, error) {

@@ -15,6 +15,7 @@ import (
 
 	library "github.com/santhosh-tekuri/jsonschema/v6"
 
+	"kaas/internal/base/textenc"
 	"kaas/internal/message/schema/jsondialect"
 	"kaas/internal/registry/format"
 )
@@ -34,7 +35,7 @@ type schema struct {
 // Parse reads a JSON Schema. One that is not new only has to be a JSON object or a boolean, because
 // another registry may have been less strict, or may have fetched a $ref. CanRead reports its flaws.
 func Parse(in format.Input) (format.Schema, error) {
-	s, err := parseText(strings.TrimPrefix(in.Text, "\ufeff"))
+	s, err := parseText(textenc.TrimMark(in.Text))
 	if err != nil {
 		return nil, err
 	}
