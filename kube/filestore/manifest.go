@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"reflect"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"kaas/internal/jsontree"
 	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
@@ -343,65 +343,49 @@ func setStatus(object meta.Object, status json.RawMessage) error {
 
 // nodeFromJSON builds block-style YAML nodes in the order of the JSON text.
 func nodeFromJSON(raw []byte) (*yaml.Node, error) {
-	decoder := json.NewDecoder(bytes.NewReader(raw))
-	decoder.UseNumber()
-	node, err := nextNode(decoder)
+	tree, err := jsontree.ParseLenient(raw, nil)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("more than one JSON value")
-	}
-	return node, nil
+	return nodeOf(tree), nil
 }
 
-func nextNode(decoder *json.Decoder) (*yaml.Node, error) {
-	token, err := decoder.Token()
-	if err != nil {
-		return nil, err
-	}
-	delimiter, ok := token.(json.Delim)
-	if !ok {
-		return scalarNode(token), nil
-	}
-	node := &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map"}
-	if delimiter == '[' {
-		node = &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq"}
-	}
-	for decoder.More() {
-		child, err := nextNode(decoder) // a mapping's keys are string tokens, so keys and values alternate
-		if err != nil {
-			return nil, err
+// nodeOf returns YAML that kubectl reads as the same types.
+func nodeOf(v *jsontree.Value) *yaml.Node {
+	node := &yaml.Node{Kind: yaml.ScalarNode, Value: v.Text}
+	switch v.Kind {
+	case jsontree.String:
+		return stringNode(v.Text)
+	case jsontree.Null:
+		node.Tag = "!!null"
+	case jsontree.Bool:
+		node.Tag = "!!bool"
+	case jsontree.Number:
+		node.Tag = "!!float"
+		if _, isInteger := v.Scalar().(int64); isInteger {
+			node.Tag = "!!int"
 		}
-		node.Content = append(node.Content, child)
+	case jsontree.Array:
+		node.Kind, node.Tag = yaml.SequenceNode, "!!seq"
+	case jsontree.Object:
+		node.Kind, node.Tag = yaml.MappingNode, "!!map"
 	}
-	if _, err := decoder.Token(); err != nil {
-		return nil, err
+	for _, item := range v.Items {
+		if v.Kind == jsontree.Object {
+			node.Content = append(node.Content, stringNode(item.Name))
+		}
+		node.Content = append(node.Content, nodeOf(item))
 	}
-	if len(node.Content) == 0 {
+	if node.Kind != yaml.ScalarNode && len(node.Content) == 0 {
 		node.Style = yaml.FlowStyle
 	}
-	return node, nil
+	return node
 }
 
-// scalarNode is a JSON scalar as YAML that kubectl reads as the same type.
-func scalarNode(value any) *yaml.Node {
-	node := &yaml.Node{Kind: yaml.ScalarNode}
-	switch v := value.(type) {
-	case nil:
-		node.Tag, node.Value = "!!null", "null"
-	case bool:
-		node.Tag, node.Value = "!!bool", fmt.Sprint(v)
-	case json.Number:
-		node.Tag, node.Value = "!!int", v.String()
-		if _, err := v.Int64(); err != nil {
-			node.Tag = "!!float"
-		}
-	default:
-		node.Tag, node.Value = "!!str", fmt.Sprint(v)
-		if !plainString(node.Value) {
-			node.Style = yaml.DoubleQuotedStyle
-		}
+func stringNode(text string) *yaml.Node {
+	node := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
+	if !plainString(text) {
+		node.Style = yaml.DoubleQuotedStyle
 	}
 	return node
 }

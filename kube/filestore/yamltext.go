@@ -247,7 +247,7 @@ func mergeNode(mapping *yaml.Node, patch map[string]any) error {
 			return err
 		}
 		if at < 0 {
-			mapping.Content = append(mapping.Content, scalarNode(key), node)
+			mapping.Content = append(mapping.Content, stringNode(key), node)
 			continue
 		}
 		old := mapping.Content[at+1]
@@ -509,7 +509,7 @@ func rewriteDocument(text string, changes []blockChange) (string, error) {
 			root.Content[at+1] = value
 			continue
 		}
-		root.Content = append(root.Content, scalarNode(change.key), value)
+		root.Content = append(root.Content, stringNode(change.key), value)
 	}
 	body, err := encodeNode(root, 2)
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"math"
 	"strconv"
 	"time"
+
+	"kaas/internal/jsontree"
 )
 
 // Day is the unit of dates.
@@ -75,12 +77,12 @@ func (t *Type) Decimal() (d Decimal, ok bool) {
 	if name != "decimal" && !ofConnect || t.Kind != Bytes && t.Kind != Fixed {
 		return d, false
 	}
-	var parameters []*Value
-	if object := get(t.Properties, "connect.parameters", ObjectValue); object != nil {
+	var parameters []*jsontree.Value
+	if object := get(t.Properties, "connect.parameters", jsontree.Object); object != nil {
 		parameters = object.Items
 	}
 	scale, hasScale := integer(t.Properties, "scale")
-	if given := member(t.Properties, "scale"); given == nil || given.Kind == NullValue {
+	if given := jsontree.Find(t.Properties, "scale"); given == nil || given.Kind == jsontree.Null {
 		scale, hasScale = integer(parameters, "scale")
 		hasScale = hasScale || !ofConnect // Avro's default is 0
 	}
@@ -98,9 +100,9 @@ func (t *Type) Decimal() (d Decimal, ok bool) {
 }
 
 // integer also takes a number in quotes, as Connect's parameters are, and one such as 2.0.
-func integer(members []*Value, name string) (_ int, ok bool) {
+func integer(members []*jsontree.Value, name string) (_ int, ok bool) {
 	const exact, longestText = 1 << 53, 32
-	v := member(members, name)
+	v := jsontree.Find(members, name)
 	if v == nil || len(v.Text) > longestText {
 		return 0, false
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/jsontree"
 )
 
 // Parser reads a schema after those that it refers to, and keeps their named types. The zero value
@@ -98,20 +99,20 @@ var primitives = [...]Type{{Kind: Null}, {Kind: Boolean}, {Kind: Int}, {Kind: Lo
 
 var errNoType = errors.New("a type is missing, or is not a name, a list or an object")
 
-func (p *textParser) typeOf(v *Value, namespace string) (*Type, error) {
+func (p *textParser) typeOf(v *jsontree.Value, namespace string) (*Type, error) {
 	if v == nil {
 		return nil, errNoType
 	}
 	switch v.Kind {
-	case StringValue:
+	case jsontree.String:
 		return p.find(v.Text, namespace), nil
-	case ArrayValue:
+	case jsontree.Array:
 		union, err := p.composite(Union, nil, namespace, v.Items...)
 		if err == nil && p.strict {
 			err = checkUnion(union)
 		}
 		return union, err
-	case ObjectValue:
+	case jsontree.Object:
 		return p.object(v.Items, namespace)
 	}
 	return nil, errNoType
@@ -133,12 +134,12 @@ func (p *textParser) find(name, namespace string) *Type {
 	return p.ahead[full]
 }
 
-func (p *textParser) object(attributes []*Value, namespace string) (*Type, error) {
+func (p *textParser) object(attributes []*jsontree.Value, namespace string) (*Type, error) {
 	switch text(attributes, "type") {
 	case "array":
-		return p.composite(Array, attributes, namespace, member(attributes, "items"))
+		return p.composite(Array, attributes, namespace, jsontree.Find(attributes, "items"))
 	case "map":
-		return p.composite(Map, attributes, namespace, member(attributes, "values"))
+		return p.composite(Map, attributes, namespace, jsontree.Find(attributes, "values"))
 	case "record", "error":
 		return p.define(Record, attributes, namespace)
 	case "enum":
@@ -146,10 +147,10 @@ func (p *textParser) object(attributes []*Value, namespace string) (*Type, error
 	case "fixed":
 		return p.define(Fixed, attributes, namespace)
 	}
-	if p.strict && get(attributes, "type", StringValue) == nil {
+	if p.strict && get(attributes, "type", jsontree.String) == nil {
 		return nil, errors.New(`the attribute "type" of a schema is missing, or is not a string`)
 	}
-	t, err := p.typeOf(member(attributes, "type"), namespace)
+	t, err := p.typeOf(jsontree.Find(attributes, "type"), namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +162,7 @@ func (p *textParser) object(attributes []*Value, namespace string) (*Type, error
 	return &Type{Kind: t.Kind, Properties: properties}, nil
 }
 
-func (p *textParser) composite(kind Kind, attributes []*Value, namespace string, parts ...*Value) (_ *Type, err error) {
+func (p *textParser) composite(kind Kind, attributes []*jsontree.Value, namespace string, parts ...*jsontree.Value) (_ *Type, err error) {
 	p.types++
 	t := &Type{Kind: kind, Parts: make([]*Type, len(parts)), Properties: typeProperties(kind, attributes)}
 	for i, part := range parts {
@@ -172,8 +173,8 @@ func (p *textParser) composite(kind Kind, attributes []*Value, namespace string,
 	return t, nil
 }
 
-func (p *textParser) define(kind Kind, attributes []*Value, namespace string) (*Type, error) {
-	if own := get(attributes, "namespace", StringValue); own != nil {
+func (p *textParser) define(kind Kind, attributes []*jsontree.Value, namespace string) (*Type, error) {
+	if own := get(attributes, "namespace", jsontree.String); own != nil {
 		namespace = own.Text
 	}
 	name := Qualify(text(attributes, "name"), namespace)
@@ -187,7 +188,7 @@ func (p *textParser) define(kind Kind, attributes []*Value, namespace string) (*
 		t = new(Type)
 	}
 	*t = Type{Kind: kind, Properties: typeProperties(kind, attributes),
-		Named: &Named{Name: name, Doc: get(attributes, "doc", StringValue), Source: p.texts}}
+		Named: &Named{Name: name, Doc: get(attributes, "doc", jsontree.String), Source: p.texts}}
 	if earlier == nil {
 		p.defined[name] = t // before its fields, which may refer to it
 	}
@@ -207,7 +208,7 @@ func (p *textParser) define(kind Kind, attributes []*Value, namespace string) (*
 	return t, nil
 }
 
-func (p *textParser) fill(t *Type, attributes []*Value) error {
+func (p *textParser) fill(t *Type, attributes []*jsontree.Value) error {
 	aliases, err := p.aliases(attributes)
 	if err != nil {
 		return err
@@ -230,7 +231,7 @@ func (p *textParser) fill(t *Type, attributes []*Value) error {
 	return err
 }
 
-func (n *Named) setSize(attributes []*Value) error {
+func (n *Named) setSize(attributes []*jsontree.Value) error {
 	size, ok := integer(attributes, "size")
 	if !ok || size < 0 {
 		return errSize
@@ -241,13 +242,13 @@ func (n *Named) setSize(attributes []*Value) error {
 
 var errSize = errors.New(`"size" is missing, or is not a valid number of bytes`)
 
-func (n *Named) setSymbols(attributes []*Value) error {
-	symbols, ok := stringsOf(member(attributes, "symbols"))
+func (n *Named) setSymbols(attributes []*jsontree.Value) error {
+	symbols, ok := stringsOf(jsontree.Find(attributes, "symbols"))
 	if !ok {
 		return errors.New(`"symbols" is missing, or is not a list of strings`)
 	}
 	n.Symbols = symbols
-	n.DefaultSymbol = get(attributes, "default", StringValue)
+	n.DefaultSymbol = get(attributes, "default", jsontree.String)
 	n.Positions = make(map[string]int, len(symbols))
 	for i, symbol := range slices.Backward(symbols) {
 		n.Positions[symbol] = i
@@ -255,8 +256,8 @@ func (n *Named) setSymbols(attributes []*Value) error {
 	return nil
 }
 
-func (p *textParser) setFields(t *Type, attributes []*Value) error {
-	fields := get(attributes, "fields", ArrayValue)
+func (p *textParser) setFields(t *Type, attributes []*jsontree.Value) error {
+	fields := get(attributes, "fields", jsontree.Array)
 	if fields == nil {
 		return errors.New(`"fields" is missing, or is not a list`)
 	}
@@ -265,7 +266,7 @@ func (p *textParser) setFields(t *Type, attributes []*Value) error {
 	t.Fields = make([]Field, len(fields.Items))
 	t.Positions = make(map[string]int, len(fields.Items))
 	for i, field := range fields.Items {
-		name := get(field.Items, "name", StringValue)
+		name := get(field.Items, "name", jsontree.String)
 		if name == nil {
 			return fmt.Errorf("field number %d is not an object with a name", i+1)
 		}
@@ -281,44 +282,44 @@ func (p *textParser) setFields(t *Type, attributes []*Value) error {
 	return nil
 }
 
-func (p *textParser) setField(f *Field, attributes []*Value, namespace string) (err error) {
-	if f.Type, err = p.typeOf(member(attributes, "type"), namespace); err != nil {
+func (p *textParser) setField(f *Field, attributes []*jsontree.Value, namespace string) (err error) {
+	if f.Type, err = p.typeOf(jsontree.Find(attributes, "type"), namespace); err != nil {
 		return err
 	}
 	if f.Aliases, err = p.aliases(attributes); err != nil {
 		return err
 	}
-	f.Doc = get(attributes, "doc", StringValue)
+	f.Doc = get(attributes, "doc", jsontree.String)
 	f.Properties = without(attributes, "name", "type", "doc", "default", "order", "aliases")
-	f.Default = member(attributes, "default")
+	f.Default = jsontree.Find(attributes, "default")
 	if f.Default != nil && (f.Type.Kind == Float || f.Type.Kind == Double) {
 		f.Default = unquotedFloat(f.Default)
 	}
 	switch order := strings.ToLower(text(attributes, "order")); {
 	case order == "descending", order == "ignore":
 		f.Order = order
-	case p.strict && order != "ascending" && member(attributes, "order") != nil:
+	case p.strict && order != "ascending" && jsontree.Find(attributes, "order") != nil:
 		return errors.New(`"order" is not ascending, descending or ignore`)
 	}
 	return nil
 }
 
 // unquotedFloat turns a number in quotes into a number. JSON has no other way to write NaN.
-func unquotedFloat(v *Value) *Value {
-	if v.Kind != StringValue {
+func unquotedFloat(v *jsontree.Value) *jsontree.Value {
+	if v.Kind != jsontree.String {
 		return v
 	}
-	if isFloatName(v.Text) {
-		return &Value{Kind: NumberValue, Text: v.Text}
+	if IsFloatName(v.Text) {
+		return &jsontree.Value{Kind: jsontree.Number, Text: v.Text}
 	}
 	if f, err := strconv.ParseFloat(v.Text, 64); err == nil && json.Valid([]byte(v.Text)) {
-		return &Value{Kind: NumberValue, Text: javaDouble(f)}
+		return &jsontree.Value{Kind: jsontree.Number, Text: javaDouble(f)}
 	}
 	return v
 }
 
-func (p *textParser) aliases(attributes []*Value) ([]string, error) {
-	list := member(attributes, "aliases")
+func (p *textParser) aliases(attributes []*jsontree.Value) ([]string, error) {
+	list := jsontree.Find(attributes, "aliases")
 	aliases, ok := stringsOf(list)
 	if !ok && list != nil && p.strict {
 		return nil, errors.New(`"aliases" is not a list of strings`)
@@ -326,12 +327,12 @@ func (p *textParser) aliases(attributes []*Value) ([]string, error) {
 	return withoutRepeats(aliases), nil
 }
 
-func stringsOf(list *Value) (texts []string, ok bool) {
-	if list == nil || list.Kind != ArrayValue {
+func stringsOf(list *jsontree.Value) (texts []string, ok bool) {
+	if list == nil || list.Kind != jsontree.Array {
 		return nil, false
 	}
 	for _, item := range list.Items {
-		if item.Kind != StringValue {
+		if item.Kind != jsontree.String {
 			return nil, false
 		}
 		texts = append(texts, item.Text)
@@ -349,7 +350,7 @@ func withoutRepeats[T comparable](list []T) []T {
 }
 
 // typeProperties drops the attributes of every kind, as Java does, even those that this one lacks.
-func typeProperties(kind Kind, attributes []*Value) []*Value {
+func typeProperties(kind Kind, attributes []*jsontree.Value) []*jsontree.Value {
 	properties := without(attributes,
 		"type", "name", "namespace", "doc", "aliases", "fields", "symbols", "items", "values", "size")
 	if kind == Enum {
@@ -358,7 +359,7 @@ func typeProperties(kind Kind, attributes []*Value) []*Value {
 	return properties
 }
 
-func without(members []*Value, names ...string) (rest []*Value) {
+func without(members []*jsontree.Value, names ...string) (rest []*jsontree.Value) {
 	for _, m := range members {
 		if !slices.Contains(names, m.Name) {
 			rest = append(rest, m)

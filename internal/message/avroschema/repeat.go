@@ -1,6 +1,10 @@
 package avroschema
 
-import "slices"
+import (
+	"slices"
+
+	"kaas/internal/jsontree"
+)
 
 // repeats reports whether a second definition of a name differs from the first at most in docs and
 // aliases. Java's parser accepts that, and it is usual where two references define a common type.
@@ -25,23 +29,23 @@ func sameType(a, b *Type) bool {
 	return a.Kind == b.Kind && slices.EqualFunc(a.Parts, b.Parts, sameType) && sameMembers(a.Properties, b.Properties)
 }
 
-func sameMembers(a, b []*Value) bool {
-	return len(a) == len(b) && slices.EqualFunc(SortedByName(a), SortedByName(b), func(x, y *Value) bool {
+func sameMembers(a, b []*jsontree.Value) bool {
+	return len(a) == len(b) && slices.EqualFunc(jsontree.SortedByName(a), jsontree.SortedByName(b), func(x, y *jsontree.Value) bool {
 		return x.Name == y.Name && sameValue(x, y)
 	})
 }
 
-func sameValue(a, b *Value) bool {
+func sameValue(a, b *jsontree.Value) bool {
 	const longestDouble = 32 // a longer number would be printed again for each repetition
 	switch {
 	case a == nil || b == nil:
 		return a == b
 	case a.Kind != b.Kind:
 		return false
-	case a.Kind == ObjectValue:
+	case a.Kind == jsontree.Object:
 		return sameMembers(a.Items, b.Items)
-	case a.Kind == NumberValue && max(len(a.Text), len(b.Text)) <= longestDouble:
-		return slices.Equal(a.Append(nil, false), b.Append(nil, false))
+	case a.Kind == jsontree.Number && max(len(a.Text), len(b.Text)) <= longestDouble:
+		return javaNumber(a.Text) == javaNumber(b.Text)
 	}
 	return a.Text == b.Text && slices.EqualFunc(a.Items, b.Items, sameValue)
 }

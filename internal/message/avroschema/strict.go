@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/jsontree"
 )
 
 // checkName follows Java, which also takes letters and digits beyond ASCII.
@@ -24,7 +25,7 @@ func checkName(what, name string) error {
 	return nil
 }
 
-func checkDefinition(t *Type, attributes []*Value) error {
+func checkDefinition(t *Type, attributes []*jsontree.Value) error {
 	if err := checkName("name", t.Name.Simple); err != nil {
 		return err
 	}
@@ -42,7 +43,7 @@ func checkDefinition(t *Type, attributes []*Value) error {
 			return err
 		}
 	}
-	if t.Kind == Fixed && !isInteger(member(attributes, "size"), 32) {
+	if t.Kind == Fixed && !isInteger(jsontree.Find(attributes, "size"), 32) {
 		return errSize
 	}
 	return checkSymbols(t.Named)
@@ -90,9 +91,9 @@ func checkUnion(union *Type) error {
 	return nil
 }
 
-func isInteger(v *Value, bits int) bool {
+func isInteger(v *jsontree.Value, bits int) bool {
 	_, err := strconv.ParseInt(v.Text, 10, bits)
-	return v.Kind == NumberValue && err == nil
+	return v.Kind == jsontree.Number && err == nil
 }
 
 func checkDefaults(records []*Type) error {
@@ -104,7 +105,7 @@ func checkDefaults(records []*Type) error {
 			}
 			if c.err == nil {
 				c.err = fmt.Errorf("the default %.200s is not a value of its type, %.200s",
-					field.Default.Append(nil, false), field.Type.Describe())
+					field.Default.Append(nil, JavaStyle), field.Type.Describe())
 			}
 			return locate(fmt.Sprintf("%v.%.200s", record.Name, field.Name), c.err)
 		}
@@ -114,7 +115,7 @@ func checkDefaults(records []*Type) error {
 
 type typedValue struct {
 	t *Type
-	v *Value
+	v *jsontree.Value
 }
 
 // defaultChecker is as lax as Java: any string passes for bytes, a fixed type or an enum, and a
@@ -126,7 +127,7 @@ type defaultChecker struct {
 	err   error
 }
 
-func (c *defaultChecker) fits(t *Type, v *Value, depth int) bool {
+func (c *defaultChecker) fits(t *Type, v *jsontree.Value, depth int) bool {
 	c.steps++
 	if c.err == nil && (c.steps > limits.AvroSteps || depth > limits.AvroNesting) {
 		c.err = fmt.Errorf("%w: its default is nested too deeply, or takes too many steps to check", ErrLimit)
@@ -136,34 +137,34 @@ func (c *defaultChecker) fits(t *Type, v *Value, depth int) bool {
 	}
 	switch t.Kind {
 	case Null:
-		return v.Kind == NullValue
+		return v.Kind == jsontree.Null
 	case Boolean:
-		return v.Kind == BoolValue
+		return v.Kind == jsontree.Bool
 	case Int, Long:
 		const longestText = len("-9223372036854775808")
 		return len(v.Text) <= longestText && (isInteger(v, 32) || t.Kind == Long && isInteger(v, 64))
 	case Float, Double:
-		return v.Kind == NumberValue
+		return v.Kind == jsontree.Number
 	case Array, Map:
-		misfits := func(item *Value) bool { return !c.fits(t.Parts[0], item, depth+1) }
-		isContainer := t.Kind == Array && v.Kind == ArrayValue || t.Kind == Map && v.Kind == ObjectValue
+		misfits := func(item *jsontree.Value) bool { return !c.fits(t.Parts[0], item, depth+1) }
+		isContainer := t.Kind == Array && v.Kind == jsontree.Array || t.Kind == Map && v.Kind == jsontree.Object
 		return isContainer && !slices.ContainsFunc(v.Items, misfits)
 	case Union:
 		return slices.ContainsFunc(t.Parts, func(branch *Type) bool { return c.fits(branch, v, depth) })
 	case Record:
-		return v.Kind == ObjectValue && c.fitsRecord(t, v, depth+1)
+		return v.Kind == jsontree.Object && c.fitsRecord(t, v, depth+1)
 	}
-	return v.Kind == StringValue
+	return v.Kind == jsontree.String
 }
 
-func (c *defaultChecker) fitsRecord(t *Type, v *Value, depth int) bool {
+func (c *defaultChecker) fitsRecord(t *Type, v *jsontree.Value, depth int) bool {
 	key := typedValue{t, v}
 	if fits, ok := c.known[key]; ok {
 		return fits
 	}
 	c.known[key] = false // a default that contains itself has no end
 	c.steps += RememberSteps + len(t.Fields)
-	given := make([]*Value, len(t.Fields))
+	given := make([]*jsontree.Value, len(t.Fields))
 	for _, m := range v.Items {
 		c.steps += NameSteps(m.Name)
 		if i, ok := t.Positions[m.Name]; ok {

@@ -2,7 +2,11 @@
 // registry both use it, so the registry stores nothing that the commands cannot read.
 package avroschema
 
-import "strings"
+import (
+	"strings"
+
+	"kaas/internal/jsontree"
+)
 
 // Kind is one of Avro's types.
 type Kind uint8
@@ -50,7 +54,7 @@ type Type struct {
 	Parts []*Type
 	// Properties are the attributes that the specification does not reserve, in their order. Those
 	// of a logical type are among them.
-	Properties []*Value
+	Properties []*jsontree.Value
 	// Named is nil unless this is a record, an enum or a fixed type.
 	*Named
 }
@@ -60,7 +64,7 @@ type Named struct {
 	Name    Name
 	Aliases []Name
 	// Doc is a string, or nil.
-	Doc *Value
+	Doc *jsontree.Value
 	// Source counts the texts that the parser had read before the one with this definition.
 	Source int
 
@@ -71,7 +75,7 @@ type Named struct {
 	// Positions has the index of each field or symbol.
 	Positions map[string]int
 	// DefaultSymbol is a string, or nil.
-	DefaultSymbol *Value
+	DefaultSymbol *jsontree.Value
 	SizeBytes     int
 }
 
@@ -80,11 +84,11 @@ type Field struct {
 	Name string
 	Type *Type
 	// Doc and Default may be nil.
-	Doc, Default *Value
+	Doc, Default *jsontree.Value
 	// Order is "descending", "ignore", or empty for ascending.
 	Order      string
 	Aliases    []string
-	Properties []*Value
+	Properties []*jsontree.Value
 }
 
 // Name is a full name. Joining its parts would copy a long namespace for each name.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/jsontree"
 	"kaas/internal/message/avroschema"
 )
 
@@ -124,7 +125,7 @@ func (l avroLayouts) of(parsed *avroschema.Type) *avroType {
 	for _, field := range parsed.Fields {
 		var text []byte
 		if field.Default != nil {
-			text = field.Default.Append(nil, false)
+			text = field.Default.Append(nil, avroschema.JavaStyle)
 		}
 		t.names = append(t.names, field.Name)
 		t.parts = append(t.parts, l.of(field.Type))
@@ -155,7 +156,7 @@ func (c avroCodec) decode(payload []byte) (Decoded, error) {
 
 func (c avroCodec) encoder(string) (*Encoder, error) {
 	appendPayload := func(dst, text []byte) ([]byte, error) {
-		v, err := parseJSON(text)
+		v, err := jsontree.Parse(text)
 		if err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"kaas/internal/jsontree"
 	"kaas/internal/message/avroschema"
 )
 
@@ -17,7 +18,7 @@ type avroLogical interface {
 	// read consumes a value of t and appends its JSON.
 	read(r *avroReader, t *avroType)
 	// write appends the binary encoding of v.
-	write(dst []byte, t *avroType, v *jsonValue) ([]byte, fit, error)
+	write(dst []byte, t *avroType, v *jsontree.Value) ([]byte, fit, error)
 }
 
 // logicalOf returns nil for a logical type that is unknown or not valid, which Avro says to ignore.
@@ -60,7 +61,7 @@ func (l avroDecimal) read(r *avroReader, t *avroType) {
 	r.decimal(d, err)
 }
 
-func (l avroDecimal) write(dst []byte, t *avroType, v *jsonValue) ([]byte, fit, error) {
+func (l avroDecimal) write(dst []byte, t *avroType, v *jsontree.Value) ([]byte, fit, error) {
 	d, how, err := typedDecimal(v)
 	if err != nil {
 		return nil, 0, err
@@ -79,12 +80,12 @@ func (l avroDecimal) write(dst []byte, t *avroType, v *jsonValue) ([]byte, fit, 
 }
 
 // typedDecimal takes a number with or without quotes.
-func typedDecimal(v *jsonValue) (decimal, fit, error) {
-	if v.kind != jsonNumber && v.kind != jsonString {
+func typedDecimal(v *jsontree.Value) (decimal, fit, error) {
+	if v.Kind != jsontree.Number && v.Kind != jsontree.String {
 		return decimal{}, 0, &kindError{v, "a decimal number"}
 	}
-	d, err := parseDecimal(v.text)
-	if v.kind == jsonString {
+	d, err := parseDecimal(v.Text)
+	if v.Kind == jsontree.String {
 		return d, fitConverted, err
 	}
 	return d, fitNatural, err
@@ -103,7 +104,7 @@ func (avroBigDecimal) read(r *avroReader, t *avroType) {
 	r.decimal(decimalOf(unscaled, scale))
 }
 
-func (avroBigDecimal) write(dst []byte, _ *avroType, v *jsonValue) ([]byte, fit, error) {
+func (avroBigDecimal) write(dst []byte, _ *avroType, v *jsontree.Value) ([]byte, fit, error) {
 	d, how, err := typedDecimal(v)
 	if err != nil {
 		return nil, 0, err
@@ -121,7 +122,7 @@ func (avroVariableScale) read(r *avroReader, t *avroType) {
 	r.decimal(decimalOf(r.bytes(t.parts[1]), scale))
 }
 
-func (avroVariableScale) write(dst []byte, _ *avroType, v *jsonValue) ([]byte, fit, error) {
+func (avroVariableScale) write(dst []byte, _ *avroType, v *jsontree.Value) ([]byte, fit, error) {
 	d, how, err := typedDecimal(v)
 	if err != nil {
 		return nil, 0, err
@@ -139,17 +140,17 @@ func (avroUUID) read(r *avroReader, t *avroType) {
 	}
 }
 
-func (avroUUID) write(dst []byte, t *avroType, v *jsonValue) ([]byte, fit, error) {
+func (avroUUID) write(dst []byte, t *avroType, v *jsontree.Value) ([]byte, fit, error) {
 	const example = "123e4567-e89b-12d3-a456-426614174000"
-	if v.kind != jsonString {
+	if v.Kind != jsontree.String {
 		return nil, 0, &kindError{v, "a UUID"}
 	}
-	id, err := uuid.Parse(v.text)
+	id, err := uuid.Parse(v.Text)
 	switch {
-	case err != nil, len(v.text) != len(example): // Java reads no other form
+	case err != nil, len(v.Text) != len(example): // Java reads no other form
 		return nil, 0, fmt.Errorf("%v is not a UUID such as %s", v, example)
 	case t.kind == avroString:
-		return appendSized(dst, v.text), fitNatural, nil
+		return appendSized(dst, v.Text), fitNatural, nil
 	}
 	return append(dst, id[:]...), fitNatural, nil
 }
@@ -169,17 +170,17 @@ func (avroDuration) read(r *avroReader, t *avroType) {
 	r.json = append(r.json, '}')
 }
 
-func (avroDuration) write(dst []byte, _ *avroType, v *jsonValue) ([]byte, fit, error) {
+func (avroDuration) write(dst []byte, _ *avroType, v *jsontree.Value) ([]byte, fit, error) {
 	const want = `a duration such as {"months":0,"days":1,"milliseconds":0}`
-	if v.kind != jsonObject {
+	if v.Kind != jsontree.Object {
 		return nil, 0, &kindError{v, want}
 	}
 	for _, name := range durationFields {
-		part := v.member(name)
-		if len(v.items) != len(durationFields) || part == nil || part.kind != jsonNumber {
+		part := v.Member(name)
+		if len(v.Items) != len(durationFields) || part == nil || part.Kind != jsontree.Number {
 			return nil, 0, errors.New("it is not " + want)
 		}
-		n, err := parseInteger(part.text, 64)
+		n, err := parseInteger(part.Text, 64)
 		if err != nil || n < 0 || n > math.MaxUint32 {
 			return nil, 0, within(name, fmt.Errorf("%v is not a whole number from 0 to 4294967295", part))
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"kaas/internal/jsontree"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -158,50 +159,50 @@ func (g *generator) avroBlocks(depth int) avroSample {
 }
 
 // means reports whether shown, with or without a wrapper, is the value that the library has decoded.
-func means(shown *jsonValue, value any) bool {
+func means(shown *jsontree.Value, value any) bool {
 	if shown == nil {
 		return false
 	}
-	return meansBare(shown, value) || shown.kind == jsonObject && len(shown.items) == 1 && meansBare(shown.items[0], value)
+	return meansBare(shown, value) || shown.Kind == jsontree.Object && len(shown.Items) == 1 && meansBare(shown.Items[0], value)
 }
 
-func meansBare(shown *jsonValue, value any) bool {
+func meansBare(shown *jsontree.Value, value any) bool {
 	switch v := value.(type) {
 	case nil:
-		return shown.kind == jsonNull
+		return shown.Kind == jsontree.Null
 	case map[string]any:
 		for name, member := range v {
-			if !means(shown.member(name), member) {
+			if !means(shown.Member(name), member) {
 				return false
 			}
 		}
-		return shown.kind == jsonObject && len(shown.items) == len(v)
+		return shown.Kind == jsontree.Object && len(shown.Items) == len(v)
 	case []any:
-		return shown.kind == jsonArray && slices.EqualFunc(shown.items, v, means)
+		return shown.Kind == jsontree.Array && slices.EqualFunc(shown.Items, v, means)
 	case []byte:
-		return slices.EqualFunc([]rune(shown.text), v, func(c rune, b byte) bool { return c == rune(b) })
+		return slices.EqualFunc([]rune(shown.Text), v, func(c rune, b byte) bool { return c == rune(b) })
 	case float32:
-		f, err := strconv.ParseFloat(shown.text, 32)
+		f, err := strconv.ParseFloat(shown.Text, 32)
 		return err == nil && fmt.Sprint(float32(f)) == fmt.Sprint(v)
 	case float64:
-		f, err := strconv.ParseFloat(shown.text, 64)
+		f, err := strconv.ParseFloat(shown.Text, 64)
 		return err == nil && fmt.Sprint(f) == fmt.Sprint(v)
 	case *big.Rat:
-		n, ok := new(big.Rat).SetString(shown.text)
+		n, ok := new(big.Rat).SetString(shown.Text)
 		return ok && n.Cmp(v) == 0
 	case [16]byte:
-		return shown.text == uuid.UUID(v).String()
+		return shown.Text == uuid.UUID(v).String()
 	case avro.Duration:
 		return meansBare(shown, map[string]any{"months": v.Months, "days": v.Days, "milliseconds": v.Milliseconds})
 	case time.Duration:
-		return meansBare(&jsonValue{text: "1970-01-01T" + shown.text}, time.Unix(0, int64(v)))
+		return meansBare(&jsontree.Value{Text: "1970-01-01T" + shown.Text}, time.Unix(0, int64(v)))
 	case time.Time:
 		return slices.ContainsFunc([]string{"", "Z", "T00:00:00Z"}, func(rest string) bool {
-			parsed, err := time.Parse(time.RFC3339, shown.text+rest)
+			parsed, err := time.Parse(time.RFC3339, shown.Text+rest)
 			return err == nil && parsed.Equal(v)
 		})
 	}
-	return shown.text == fmt.Sprint(value)
+	return shown.Text == fmt.Sprint(value)
 }
 
 func TestGeneratedAvroIsStoredAsPrinted(t *testing.T) {
@@ -222,7 +223,7 @@ func TestGeneratedAvroIsStoredAsPrinted(t *testing.T) {
 			var value any
 			rest, err := library.Decode([]byte(payload), &value)
 			testutil.Must(t, err)
-			shown, err := parseJSON(decoded.JSON)
+			shown, err := jsontree.Parse(decoded.JSON)
 			testutil.Must(t, err)
 			if len(rest) > 0 || !meansBare(shown, value) || decoded.Tree() == nil {
 				t.Fatalf("%s shows %q as %s, and the library as %v", c.text, payload, decoded.JSON, value)

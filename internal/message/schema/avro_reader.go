@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/jsontree"
 )
 
 var errAvroShort = errors.New("the Avro value is cut short, or has a wrong length")
@@ -132,15 +133,15 @@ func (r *avroReader) leaf(kind avroKind, start int) any {
 	if !r.buildsTree || r.err != nil {
 		return nil
 	}
-	v, err := (&jsonSplitter{string(r.json[start:])}).value()
+	v, err := jsontree.Parse(r.json[start:])
 	switch {
 	case err != nil:
 		r.fail(err)
 		return nil
 	case kind.isFloat():
-		return v.float()
+		return v.Float()
 	}
-	return v.tree((*jsonValue).scalar)
+	return v.Native((*jsontree.Value).Scalar)
 }
 
 func (r *avroReader) primitive(kind avroKind) {

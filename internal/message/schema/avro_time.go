@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kaas/internal/jsontree"
 	"kaas/internal/message/avroschema"
 )
 
@@ -60,13 +61,13 @@ func (l *avroTime) read(r *avroReader, t *avroType) {
 	}
 }
 
-func (l *avroTime) write(dst []byte, t *avroType, v *jsonValue) ([]byte, fit, error) {
-	switch v.kind {
-	case jsonString:
-		count, err := l.parse(v.text)
+func (l *avroTime) write(dst []byte, t *avroType, v *jsontree.Value) ([]byte, fit, error) {
+	switch v.Kind {
+	case jsontree.String:
+		count, err := l.parse(v.Text)
 		return binary.AppendVarint(dst, count), fitNatural, err
-	case jsonNumber:
-		count, err := parseInteger(v.text, t.kind.bits())
+	case jsontree.Number:
+		count, err := parseInteger(v.Text, t.kind.bits())
 		if _, hasText := l.timeOf(count); !hasText && l.Layout == time.TimeOnly && !l.BeyondDay {
 			err = fmt.Errorf("%v is out of range for a time of day", v)
 		}

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"kaas/internal/jsontree"
 )
 
 // A union's value is written bare, or in the wrapper of Avro's JSON encoding: {"long":5}. The writer
@@ -30,7 +32,7 @@ var errNestedUnion = errors.New("an Avro union contains a union")
 
 type unionValue struct {
 	union *avroType
-	value *jsonValue
+	value *jsontree.Value
 }
 
 // choice is a branch with the encoding of a value in it.
@@ -42,7 +44,7 @@ type choice struct {
 	err     error
 }
 
-func (w *avroWriter) choose(union *avroType, v *jsonValue, depth int) choice {
+func (w *avroWriter) choose(union *avroType, v *jsontree.Value, depth int) choice {
 	chosen, known := w.choices[unionValue{union, v}]
 	if !known {
 		chosen = w.chooseEitherForm(union, v, depth)
@@ -51,7 +53,7 @@ func (w *avroWriter) choose(union *avroType, v *jsonValue, depth int) choice {
 	if err := w.budget.spend(len(union.parts) + len(chosen.data)); err != nil {
 		return choice{err: err}
 	}
-	if len(v.items) > 0 {
+	if len(v.Items) > 0 {
 		if w.choices == nil {
 			w.choices = map[unionValue]choice{}
 		}
@@ -60,15 +62,15 @@ func (w *avroWriter) choose(union *avroType, v *jsonValue, depth int) choice {
 	return chosen
 }
 
-func (w *avroWriter) chooseEitherForm(union *avroType, v *jsonValue, depth int) choice {
+func (w *avroWriter) chooseEitherForm(union *avroType, v *jsontree.Value, depth int) choice {
 	branch := -1
-	if v.kind == jsonObject && len(v.items) == 1 && !w.inDefault {
-		branch = union.branchNamed(v.items[0].name)
+	if v.Kind == jsontree.Object && len(v.Items) == 1 && !w.inDefault {
+		branch = union.branchNamed(v.Items[0].Name)
 	}
 	if branch < 0 {
 		return w.chooseBare(union, v, depth)
 	}
-	named := w.try(union, branch, v.items[0], depth)
+	named := w.try(union, branch, v.Items[0], depth)
 	named.wrapped = true
 	if named.err != nil {
 		if bare := w.chooseBare(union, v, depth); bare.err == nil {
@@ -78,7 +80,7 @@ func (w *avroWriter) chooseEitherForm(union *avroType, v *jsonValue, depth int) 
 	return named
 }
 
-func (w *avroWriter) try(union *avroType, branch int, v *jsonValue, depth int) choice {
+func (w *avroWriter) try(union *avroType, branch int, v *jsontree.Value, depth int) choice {
 	if union.parts[branch].kind == avroUnion {
 		return choice{err: errNestedUnion}
 	}
@@ -90,7 +92,7 @@ func (w *avroWriter) try(union *avroType, branch int, v *jsonValue, depth int) c
 	return choice{branch: branch, data: data, fit: how, err: err}
 }
 
-func (w *avroWriter) chooseBare(union *avroType, v *jsonValue, depth int) choice {
+func (w *avroWriter) chooseBare(union *avroType, v *jsontree.Value, depth int) choice {
 	var fitting []choice
 	// The error is that of the branch which knows most of the value's fields.
 	var nearest error
@@ -113,19 +115,19 @@ func (w *avroWriter) chooseBare(union *avroType, v *jsonValue, depth int) choice
 		return choice{err: nearest}
 	case len(fitting) == 0:
 		return choice{err: &kindError{v, union.someLabels()}}
-	case len(fitting) > 1 && fitting[0].fit == fitting[1].fit && v.kind == jsonObject:
+	case len(fitting) > 1 && fitting[0].fit == fitting[1].fit && v.Kind == jsontree.Object:
 		first, second := union.parts[fitting[0].branch].label(), union.parts[fitting[1].branch].label()
 		return choice{err: fmt.Errorf("it fits both %s and %s; name one, as in {%q:{...}}", first, second, second)}
 	}
 	return fitting[0]
 }
 
-func (t *avroType) knownFields(v *jsonValue) (count int) {
+func (t *avroType) knownFields(v *jsontree.Value) (count int) {
 	if t.kind != avroRecord {
 		return 0
 	}
-	for _, member := range v.items {
-		if _, known := t.named.positions[member.name]; known {
+	for _, member := range v.Items {
+		if _, known := t.named.positions[member.Name]; known {
 			count++
 		}
 	}
@@ -232,7 +234,7 @@ func (r *avroReader) isChosen(union *avroType, branch int64, start, depth int) b
 	if r.chooser.budget.spend(parsedBytesPerByte*len(r.json[start:])) != nil {
 		return false
 	}
-	v, err := parseJSON(r.json[start:])
+	v, err := jsontree.Parse(r.json[start:])
 	if err != nil {
 		return false
 	}

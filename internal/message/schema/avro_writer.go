@@ -8,12 +8,14 @@ import (
 	"strconv"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/jsontree"
+	"kaas/internal/message/avroschema"
 )
 
 // kindError says that a value is not even the right kind of JSON. Of a union's branches, those with
 // another error tell more.
 type kindError struct {
-	got  *jsonValue
+	got  *jsontree.Value
 	want string
 }
 
@@ -33,11 +35,11 @@ func appendSized[T string | []byte](dst []byte, data T) []byte {
 	return append(binary.AppendVarint(dst, int64(len(data))), data...)
 }
 
-func (w *avroWriter) value(dst []byte, t *avroType, v *jsonValue, depth int) (_ []byte, how fit, err error) {
+func (w *avroWriter) value(dst []byte, t *avroType, v *jsontree.Value, depth int) (_ []byte, how fit, err error) {
 	if depth > limits.DecodedNesting {
 		return nil, 0, errTooDeep
 	}
-	if err := w.budget.spend(valueBytes + len(v.text) + len(v.items) + len(t.names)); err != nil {
+	if err := w.budget.spend(valueBytes + len(v.Text) + len(v.Items) + len(t.names)); err != nil {
 		return nil, 0, err
 	}
 	switch {
@@ -46,45 +48,45 @@ func (w *avroWriter) value(dst []byte, t *avroType, v *jsonValue, depth int) (_ 
 	case t.kind == avroUnion:
 		chosen := w.choose(t, v, depth)
 		return append(binary.AppendVarint(dst, int64(chosen.branch)), chosen.data...), fitNatural, chosen.err
-	case t.kind == avroRecord && v.kind == jsonObject:
+	case t.kind == avroRecord && v.Kind == jsontree.Object:
 		return w.record(dst, t, v, depth+1)
-	case t.kind == avroMap && v.kind == jsonObject:
+	case t.kind == avroMap && v.Kind == jsontree.Object:
 		dst, err = w.block(dst, t, v, depth+1)
 		return dst, fitConverted, err
-	case t.kind == avroArray && v.kind == jsonArray:
+	case t.kind == avroArray && v.Kind == jsontree.Array:
 		dst, err = w.block(dst, t, v, depth+1)
 		return dst, fitNatural, err
-	case t.kind == avroNull && v.kind == jsonNull:
+	case t.kind == avroNull && v.Kind == jsontree.Null:
 		return dst, fitNatural, nil
-	case t.kind == avroBoolean && v.kind == jsonBool:
-		if v.text == "true" {
+	case t.kind == avroBoolean && v.Kind == jsontree.Bool:
+		if v.Text == "true" {
 			return append(dst, 1), fitNatural, nil
 		}
 		return append(dst, 0), fitNatural, nil
-	case t.kind.isFloat() && (v.kind == jsonNumber || isFloatName(v.text)):
+	case t.kind.isFloat() && (v.Kind == jsontree.Number || avroschema.IsFloatName(v.Text)):
 		return writeFloat(dst, t.kind, v)
-	case (t.kind == avroInt || t.kind == avroLong) && v.kind == jsonNumber:
-		n, err := parseInteger(v.text, t.kind.bits())
-		if !isIntegerLiteral(v.text) {
+	case (t.kind == avroInt || t.kind == avroLong) && v.Kind == jsontree.Number:
+		n, err := parseInteger(v.Text, t.kind.bits())
+		if !isIntegerLiteral(v.Text) {
 			how = fitConverted
 		}
 		return binary.AppendVarint(dst, n), how, err
-	case v.kind == jsonString:
+	case v.Kind == jsontree.String:
 		return writeText(dst, t, v)
 	}
 	return nil, 0, &kindError{v, t.label()}
 }
 
-func writeFloat(dst []byte, kind avroKind, v *jsonValue) (_ []byte, how fit, _ error) {
-	f, err := parseFloat(v.text, kind.bits())
-	if v.kind == jsonString || isIntegerLiteral(v.text) {
+func writeFloat(dst []byte, kind avroKind, v *jsontree.Value) (_ []byte, how fit, _ error) {
+	f, err := parseFloat(v.Text, kind.bits())
+	if v.Kind == jsontree.String || isIntegerLiteral(v.Text) {
 		how = fitClose
 	}
-	if err == nil && v.kind == jsonNumber {
-		if !sameNumber(v.text, strconv.FormatFloat(f, 'f', -1, 64)) {
+	if err == nil && v.Kind == jsontree.Number {
+		if jsontree.CanonicalNumber(v.Text) != jsontree.CanonicalNumber(strconv.FormatFloat(f, 'f', -1, 64)) {
 			how = fitRounded
 		}
-		if f != v.float() {
+		if f != v.Float() {
 			how = fitRoundedToFloat
 		}
 	}
@@ -94,19 +96,19 @@ func writeFloat(dst []byte, kind avroKind, v *jsonValue) (_ []byte, how fit, _ e
 	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f)), how, err
 }
 
-func writeText(dst []byte, t *avroType, v *jsonValue) ([]byte, fit, error) {
+func writeText(dst []byte, t *avroType, v *jsontree.Value) ([]byte, fit, error) {
 	switch t.kind {
 	case avroString:
-		return appendSized(dst, v.text), fitNatural, nil
+		return appendSized(dst, v.Text), fitNatural, nil
 	case avroEnum:
-		index := slices.Index(t.names, v.text)
+		index := slices.Index(t.names, v.Text)
 		if index < 0 {
 			return nil, 0, fmt.Errorf("%v is not a symbol of %s", v, t.label())
 		}
 		return binary.AppendVarint(dst, int64(index)), fitNatural, nil
 	case avroBytes, avroFixed:
-		data := make([]byte, 0, len(v.text))
-		for _, c := range v.text {
+		data := make([]byte, 0, len(v.Text))
+		for _, c := range v.Text {
 			if c > math.MaxUint8 {
 				return nil, 0, fmt.Errorf(`%q is not a byte; write bytes as \u0000 to \u00ff`, c)
 			}
@@ -123,18 +125,18 @@ func writeText(dst []byte, t *avroType, v *jsonValue) ([]byte, fit, error) {
 	return nil, 0, &kindError{v, t.label()}
 }
 
-func (w *avroWriter) block(dst []byte, t *avroType, v *jsonValue, depth int) (_ []byte, err error) {
-	if len(v.items) > 0 {
-		dst = binary.AppendVarint(dst, int64(len(v.items)))
+func (w *avroWriter) block(dst []byte, t *avroType, v *jsontree.Value, depth int) (_ []byte, err error) {
+	if len(v.Items) > 0 {
+		dst = binary.AppendVarint(dst, int64(len(v.Items)))
 	}
-	for i, item := range v.items {
+	for i, item := range v.Items {
 		if t.kind == avroMap {
-			dst = appendSized(dst, item.name)
+			dst = appendSized(dst, item.Name)
 		}
 		dst, _, err = w.value(dst, t.parts[0], item, depth)
 		switch {
 		case err != nil && t.kind == avroMap:
-			return nil, within(fmt.Sprintf("%.60s", item.name), err)
+			return nil, within(fmt.Sprintf("%.60s", item.Name), err)
 		case err != nil:
 			return nil, within(strconv.Itoa(i), err)
 		}
@@ -142,13 +144,13 @@ func (w *avroWriter) block(dst []byte, t *avroType, v *jsonValue, depth int) (_ 
 	return append(dst, 0), nil
 }
 
-func (w *avroWriter) record(dst []byte, t *avroType, v *jsonValue, depth int) (_ []byte, how fit, err error) {
-	given := make([]*jsonValue, len(t.names))
-	for _, member := range v.items {
-		if i, known := t.named.positions[member.name]; known {
+func (w *avroWriter) record(dst []byte, t *avroType, v *jsontree.Value, depth int) (_ []byte, how fit, err error) {
+	given := make([]*jsontree.Value, len(t.names))
+	for _, member := range v.Items {
+		if i, known := t.named.positions[member.Name]; known {
 			given[i] = member
 		} else if !w.inDefault {
-			return nil, 0, fmt.Errorf("%s has no field %.60q", t.label(), member.name)
+			return nil, 0, fmt.Errorf("%s has no field %.60q", t.label(), member.Name)
 		}
 	}
 	for i, member := range given {
@@ -172,7 +174,7 @@ func (w *avroWriter) defaultValue(dst []byte, t *avroType, text []byte, depth in
 	if err := w.budget.spend(len(text)); err != nil {
 		return nil, err
 	}
-	v, err := parseJSON(text)
+	v, err := jsontree.Parse(text)
 	if err != nil {
 		return nil, err
 	}

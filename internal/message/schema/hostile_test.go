@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/jsontree"
 	"kaas/internal/testkit/registrytest"
 	"kaas/internal/testkit/testutil"
 )
@@ -325,13 +326,13 @@ func FuzzAvroAsTheLibrary(f *testing.F) {
 		testutil.Must(t, err)
 		text, err := library.EncodeJSON(value)
 		testutil.Must(t, err)
-		var trees [2]any // a map may repeat a key, which SameJSON refuses
+		var trees [2]any // a map may repeat a key, which jsontree.Same refuses
 		for i, text := range [][]byte{decoded.JSON, text} {
 			decoder := json.NewDecoder(bytes.NewReader(text))
 			decoder.UseNumber()
 			testutil.Must(t, decoder.Decode(&trees[i]))
 		}
-		if !SameJSON([]byte(marshal(t, trees[0])), []byte(marshal(t, trees[1]))) {
+		if !jsontree.Same([]byte(marshal(t, trees[0])), []byte(marshal(t, trees[1]))) {
 			t.Errorf("got  %s\nwant %s", decoded.JSON, text)
 		}
 	})

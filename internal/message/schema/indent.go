@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/jsontree"
 )
 
 // Indented returns an Avro or JSON schema with one member a line. Text that is not JSON, or that is
@@ -20,14 +21,11 @@ func Indented(text string) string {
 
 // IndentedBytes estimates the size of a JSON text after indentation, without building it.
 func IndentedBytes(data []byte) int {
-	size, depth, quoted := len(data), 0, false
+	size, depth := len(data), 0
 	for i := 0; i < len(data); i++ {
 		switch b := data[i]; {
 		case b == '"':
-			quoted = !quoted
-		case quoted && b == '\\':
-			i++
-		case quoted:
+			i = jsontree.StringEnd(data, i) - 1
 		case b == '[' || b == '{':
 			depth++
 			size += 4 * depth

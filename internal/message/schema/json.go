@@ -13,6 +13,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"kaas/internal/base/boundedregex"
+	"kaas/internal/jsontree"
 	"kaas/internal/message/schema/jsondialect"
 )
 
@@ -64,17 +65,17 @@ type jsonValidator struct {
 }
 
 func (v *jsonValidator) validate(text []byte) error {
-	parsed, err := parseJSON(text)
+	parsed, err := jsontree.Parse(text)
 	if err != nil {
 		return err
 	}
-	tree := parsed.tree(func(scalar *jsonValue) any {
-		if scalar.kind == jsonString {
-			return scalar.text
+	tree := parsed.Native(func(scalar *jsontree.Value) any {
+		if scalar.Kind == jsontree.String {
+			return scalar.Text
 		}
-		_, tooLong := parseDecimal(scalar.text) // the library computes with all digits
+		_, tooLong := parseDecimal(scalar.Text) // the library computes with all digits
 		err = cmp.Or(err, tooLong)
-		return json.Number(scalar.text)
+		return json.Number(scalar.Text)
 	})
 	if err != nil {
 		return err

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"kaas/internal/message/avroschema"
 )
 
 // decimalDigits bounds the digits and the scale of a decimal, because converting between bases takes
@@ -102,19 +104,6 @@ func (d decimal) appendTo(dst []byte) []byte {
 	return append(dst, digits[:point]+"."+digits[point:]...)
 }
 
-func sameNumber(a, b string) bool {
-	if a == b {
-		return true
-	}
-	first, firstErr := parseDecimal(a)
-	second, secondErr := parseDecimal(b)
-	if firstErr != nil || secondErr != nil {
-		return false
-	}
-	first, exact := first.withScale(second.scale)
-	return exact && first.unscaled.Cmp(second.unscaled) == 0
-}
-
 func isIntegerLiteral(text string) bool { return !strings.ContainsAny(text, ".eE") }
 
 // parseInteger also takes whole numbers such as 5.0 and 1e3.
@@ -138,8 +127,6 @@ func parseInteger(text string, bits int) (int64, error) {
 	return n, nil
 }
 
-func isFloatName(text string) bool { return text == "NaN" || text == "Infinity" || text == "-Infinity" }
-
 // parseFloat rounds a fraction to the nearest value, since hardly any has an exact one. It refuses a
 // number that would become infinite or zero, and a whole number that would become another.
 func parseFloat(text string, bits int) (float64, error) {
@@ -155,7 +142,7 @@ func parseFloat(text string, bits int) (float64, error) {
 		return 0, fmt.Errorf("%.60s is out of range for a floating-point number of %d bits", text, bits)
 	}
 	whole, fraction, _ := strings.Cut(text, ".")
-	if hasExponent || isFloatName(text) || strings.Trim(fraction, "0") != "" {
+	if hasExponent || avroschema.IsFloatName(text) || strings.Trim(fraction, "0") != "" {
 		return f, nil
 	}
 	// A large value has three usual spellings: its shortest, that of the double, and the exact one.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"kaas/internal/jsontree"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -114,7 +115,7 @@ func TestGeneratedProtobufIsStoredAsPrinted(t *testing.T) {
 			decoded, err := c.codec.decode([]byte("\x00" + payload))
 			testutil.Must(t, err)
 			c.stores(string(decoded.JSON), "\x00"+payload)
-			shown, err := parseJSON(decoded.JSON)
+			shown, err := jsontree.Parse(decoded.JSON)
 			testutil.Must(t, err)
 			if _, isObject := decoded.Tree().(map[string]any); !isObject || !meansBare(shown, meaning) {
 				t.Fatalf("%s shows %v as %s", c.text, meaning, decoded.JSON)

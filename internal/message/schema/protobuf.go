@@ -12,6 +12,8 @@ import (
 	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"kaas/internal/jsontree"
 )
 
 // protobufCodec has payloads that begin with the path of their message type in the file.
@@ -81,21 +83,21 @@ func (c *protobufCodec) toJSON(message protoreflect.Message, memory budget) ([]b
 		err = json.Compact(&compact, text)
 		return compact.Bytes(), err
 	}
-	show := func(field protoreflect.FieldDescriptor, v *jsonValue) error {
+	show := func(field protoreflect.FieldDescriptor, v *jsontree.Value) error {
 		return showDecimal(field, v, &memory)
 	}
 	return protobufWalk{types: c.types, visit: show}.rewrite(message.Descriptor(), text)
 }
 
 func (w protobufWalk) rewrite(t protoreflect.MessageDescriptor, text []byte) ([]byte, error) {
-	v, err := parseJSON(text)
+	v, err := jsontree.Parse(text)
 	if err != nil {
 		return nil, err
 	}
 	if err := w.message(t, v); err != nil {
 		return nil, err
 	}
-	return v.appendTo(nil), nil
+	return v.Append(nil, jsontree.Style{Quote: appendString}), nil
 }
 
 func (c *protobufCodec) encoder(name string) (*Encoder, error) {

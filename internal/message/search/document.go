@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"strconv"
 
 	"github.com/google/cel-go/common/types"
 	"github.com/google/cel-go/common/types/ref"
+
+	"kaas/internal/jsontree"
 )
 
 const (
@@ -117,7 +118,7 @@ func (d *document) object(at int) (_ ref.Val, end int) {
 	d.spend(containerBytes)
 	fields := map[string]position{}
 	for at = d.next(at + 1); d.text[at] != '}' && d.spend(fieldBytes); {
-		nameEnd := stringEnd(d.text, at)
+		nameEnd := jsontree.StringEnd(d.text, at)
 		value := d.next(nameEnd)
 		fields[d.unquote(at, nameEnd)] = position(value)
 		at = d.next(d.valueEnd(value))
@@ -154,7 +155,7 @@ func (d *document) next(at int) int {
 func (d *document) valueEnd(at int) int {
 	switch d.text[at] {
 	case '"':
-		return stringEnd(d.text, at)
+		return jsontree.StringEnd(d.text, at)
 	case 't', 'n':
 		return at + len("true")
 	case 'f':
@@ -169,7 +170,7 @@ func (d *document) containerEnd(at int) int {
 	for depth := 0; ; at++ {
 		switch d.text[at] {
 		case '"':
-			at = stringEnd(d.text, at) - 1
+			at = jsontree.StringEnd(d.text, at) - 1
 		case '{', '[':
 			depth++
 		case '}', ']':
@@ -183,12 +184,6 @@ func (d *document) containerEnd(at int) int {
 
 // numberOf keeps integers exact.
 func numberOf(text string) ref.Val {
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return types.Int(n)
-	}
-	if n, err := strconv.ParseUint(text, 10, 64); err == nil {
-		return types.Uint(n)
-	}
-	n, _ := strconv.ParseFloat(text, 64) // infinite if it is out of range
-	return types.Double(n)
+	number := jsontree.Value{Kind: jsontree.Number, Text: text}
+	return types.DefaultTypeAdapter.NativeToValue(number.Scalar())
 }

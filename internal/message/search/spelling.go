@@ -6,8 +6,9 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"kaas/internal/jsontree"
 )
 
 // JSON spells one value in many ways: "ü" or "\u00fc", 1500000 or 1.5e6, with or without spaces. A
@@ -59,24 +60,6 @@ func numberEnd(data []byte, at int) int {
 	return at
 }
 
-// stringEnd returns the position after the string that opens at data[at].
-func stringEnd(data []byte, at int) int {
-	for at++; ; {
-		quote := bytes.IndexByte(data[at:], '"')
-		if quote < 0 {
-			return len(data)
-		}
-		backslashes := 0
-		for backslashes < quote && data[at+quote-backslashes-1] == '\\' {
-			backslashes++
-		}
-		at += quote + 1
-		if backslashes%2 == 0 {
-			return at
-		}
-	}
-}
-
 // speller writes JSON without escapes and exponents.
 type speller struct {
 	// numbers is set if exponents matter to the search.
@@ -118,7 +101,7 @@ func (s *speller) appendPlain(dst, data []byte, depth int) []byte {
 	for at, end := 0, 0; at < len(data); at = end {
 		switch {
 		case data[at] == '"':
-			end = stringEnd(data, at)
+			end = jsontree.StringEnd(data, at)
 			dst = s.appendString(dst, data[at:end], depth)
 		case s.numbers && beginsNumber(data[at]):
 			end = numberEnd(data, at)
@@ -195,33 +178,10 @@ func appendUnescaped(dst, text []byte) []byte {
 		if at < 0 || at == len(text)-1 {
 			return append(dst, text...)
 		}
-		r, size := unescape(text[at:])
+		r, size := jsontree.Unescape(text[at:])
 		dst = utf8.AppendRune(append(dst, text[:at]...), r)
 		text = text[at+size:]
 	}
-}
-
-func unescape(text []byte) (r rune, size int) {
-	if i := strings.IndexByte(`"\/bfnrt`, text[1]); i >= 0 {
-		return rune("\"\\/\b\f\n\r\t"[i]), 2
-	}
-	first, ok := codeUnit(text)
-	if !ok {
-		return '\\', 1
-	}
-	second, _ := codeUnit(text[6:])
-	if pair := utf16.DecodeRune(first, second); pair != utf8.RuneError {
-		return pair, 12
-	}
-	return first, 6
-}
-
-func codeUnit(text []byte) (rune, bool) {
-	if len(text) < 6 || text[0] != '\\' || text[1] != 'u' {
-		return 0, false
-	}
-	unit, err := strconv.ParseUint(string(text[2:6]), 16, 16)
-	return rune(unit), err == nil
 }
 
 // wholeText compares a key, or the value of a header, with what was typed.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/jsontree"
 	"kaas/internal/message/record"
-	"kaas/internal/message/schema"
 )
 
 // A line of consume -o json has a decoded key or value twice: as bytes and as JSON. Either may have
@@ -42,7 +42,8 @@ func (p *producer) readJSONLine(ctx context.Context, line []byte) (*kgo.Record, 
 		return nil, err
 	}
 	if j.DecodedKey == nil && j.DecodedValue == nil { // these may show a record that repeats a name
-		return r, schema.CheckJSON(line)
+		_, err := jsontree.Parse(line) // it refuses what encoding/json has dropped or replaced
+		return r, err
 	}
 	var m message
 	m.read(r)
@@ -81,7 +82,7 @@ func (d decodedPart) useJSON() error {
 		}
 	}
 	switch stored := d.stored.Decoded; {
-	case stored == nil && json.Valid(*d.data) && !schema.SameJSON(*d.data, d.typed):
+	case stored == nil && json.Valid(*d.data) && !jsontree.Same(*d.data, d.typed):
 		return fmt.Errorf("its %s and its %s are different JSON; remove one of them", d.role, d.name)
 	case stored == nil, stored.MessageType == "", d.schema.MessageType == "", d.choice.MessageType != "":
 	case stored.MessageType != d.schema.MessageType:
@@ -96,7 +97,7 @@ func (d decodedPart) useBytes(notice func(format string, args ...any)) error {
 	switch stored := d.stored.Decoded; {
 	case *d.data == nil:
 		return fmt.Errorf("it has a %s and no %s; add --%[2]s-schema to encode it", d.name, d.role)
-	case stored != nil && !schema.SameJSON(stored.JSON, d.typed):
+	case stored != nil && !jsontree.Same(stored.JSON, d.typed):
 		return fmt.Errorf("its %s differs from the bytes of its %s; add --%[2]s-schema to encode %[1]s, "+
 			"or remove %[1]s to send the bytes", d.name, d.role)
 	case stored == nil && !d.warned:

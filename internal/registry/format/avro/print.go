@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"kaas/internal/base/limits"
+	"kaas/internal/jsontree"
 	"kaas/internal/message/avroschema"
 	"kaas/internal/registry/format"
 )
@@ -65,7 +66,7 @@ func (p *printer) close(bracket byte) {
 
 func (p *printer) text(text string) {
 	p.separate()
-	p.out = avroschema.AppendString(p.out, text)
+	p.out = jsontree.AppendString(p.out, text)
 }
 
 func (p *printer) key(name string) {
@@ -79,10 +80,12 @@ func (p *printer) textMember(name, text string) {
 }
 
 // member prints nothing for nil.
-func (p *printer) member(name string, v *avroschema.Value) {
+func (p *printer) member(name string, v *jsontree.Value) {
 	if v != nil {
 		p.key(name)
-		p.out = v.Append(p.out, p.sorted)
+		how := avroschema.JavaStyle
+		how.Sorted = p.sorted
+		p.out = v.Append(p.out, how)
 		p.deepest = max(p.deepest, p.depth+v.Depth())
 	}
 }
@@ -106,13 +109,13 @@ func (p *printer) aliases(aliases []string) {
 	p.list("aliases", aliases)
 }
 
-func (p *printer) isDropped(property *avroschema.Value) bool {
+func (p *printer) isDropped(property *jsontree.Value) bool {
 	return p.withoutJavaString && property.Name == "avro.java.string"
 }
 
-func (p *printer) properties(properties []*avroschema.Value) {
+func (p *printer) properties(properties []*jsontree.Value) {
 	if p.sorted {
-		properties = avroschema.SortedByName(properties)
+		properties = jsontree.SortedByName(properties)
 	}
 	for _, property := range properties {
 		if !p.isDropped(property) {

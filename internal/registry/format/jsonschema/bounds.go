@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	library "github.com/santhosh-tekuri/jsonschema/v6"
+
+	"kaas/internal/jsontree"
 )
 
 // boundKeyword is a keyword with a number. Its rules are named after it.
@@ -81,7 +83,7 @@ func (n *node) bound(keyword *boundKeyword) *bound {
 
 func (b bound) String() string {
 	if b.value.IsInt() {
-		return canonicalNumber(b.value.Num().String())
+		return jsontree.CanonicalNumber(b.value.Num().String())
 	}
 	nearest, _ := b.value.Float64()
 	return strconv.FormatFloat(nearest, 'g', -1, 64)

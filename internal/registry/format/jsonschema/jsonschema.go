@@ -16,6 +16,7 @@ import (
 	library "github.com/santhosh-tekuri/jsonschema/v6"
 
 	"kaas/internal/base/textenc"
+	"kaas/internal/jsontree"
 	"kaas/internal/message/schema/jsondialect"
 	"kaas/internal/registry/format"
 )
@@ -72,14 +73,14 @@ func parseText(text string) (*schema, error) {
 	s := &schema{text: compact, normalized: compact}
 	key := compact
 	if lossless {
-		tree, err := library.UnmarshalJSON(strings.NewReader(compact))
+		tree, err := jsontree.ParseLenient([]byte(compact), nil)
 		if err != nil {
 			return nil, err
 		}
-		if sorted := string(appendSorted(nil, tree, func(literal string) string { return literal })); sorted != compact {
+		if sorted := string(tree.Append(nil, jsontree.Style{Sorted: true})); sorted != compact {
 			s.normalized = sorted
 		}
-		key = canonicalValue(tree) // clients parse a schema and print its numbers in their own way
+		key = tree.Canonical() // clients parse a schema and print its numbers in their own way
 	}
 	digest := sha256.Sum256([]byte(key))
 	s.lookupKey = hex.EncodeToString(digest[:])
