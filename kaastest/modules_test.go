@@ -15,7 +15,7 @@ import (
 func TestLinkedModules(t *testing.T) {
 	t.Parallel()
 	// docs/in-tests.md counts one more, which gnet needs on Windows.
-	const mostModules = 51
+	const mostModules = 52
 	sdks := []string{
 		"k8s.io/", "github.com/aws/aws-sdk-go-v2/service/s3", "github.com/Azure", "github.com/grafana/",
 	}
@@ -27,6 +27,9 @@ func TestLinkedModules(t *testing.T) {
 	slices.Sort(modules)
 	modules = slices.Compact(modules)
 	for _, module := range modules {
+		if module == "k8s.io/utils" {
+			continue // the registry's B-tree, which links no other module
+		}
 		if slices.ContainsFunc(sdks, func(sdk string) bool { return strings.HasPrefix(module, sdk) }) {
 			t.Errorf("kaastest links %s; let cmd/kaas pass it to the server", module)
 		}

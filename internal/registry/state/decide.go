@@ -176,7 +176,7 @@ func (b *batch) add(r Record) {
 // put writes a value. What is left of the key's past goes first, since a tombstone for it would
 // later remove the value too.
 func (b *batch) put(r Record) {
-	if b.orphans.has(key{text: string(r.Key)}) {
+	if b.orphans.has(string(r.Key)) {
 		b.erase(r.Key, false)
 	}
 	b.add(r)
@@ -197,10 +197,10 @@ func (b *batch) eraseOrphans(contested schemaID) {
 		if id != contested {
 			continue
 		}
-		if bytes += len(k.text); contested.id == noID && b.bytes+bytes > partBytes/4 {
+		if bytes += len(k); contested.id == noID && b.bytes+bytes > partBytes/4 {
 			break
 		}
-		keys = append(keys, k.text)
+		keys = append(keys, k)
 	}
 	for _, own := range keys {
 		b.erase([]byte(own), false)
@@ -212,9 +212,9 @@ func (b *batch) eraseOrphans(contested schemaID) {
 func (b *batch) protectFromCompaction() {
 	b.eraseOrphans(schemaID{id: noID})
 	var notes []Record
-	for k, c := range b.contexts.all() {
-		if c.highestID > c.recordedID && b.Schema(k.text, c.highestID) == nil {
-			notes = append(notes, noteRecord(k.text, noteKey{Note: noteHighestID}, noteValue{ID: c.highestID}))
+	for context, c := range b.contexts.all() {
+		if c.highestID > c.recordedID && b.Schema(context, c.highestID) == nil {
+			notes = append(notes, noteRecord(context, noteKey{Note: noteHighestID}, noteValue{ID: c.highestID}))
 		}
 	}
 	for _, note := range notes {
@@ -223,7 +223,7 @@ func (b *batch) protectFromCompaction() {
 }
 
 func (b *batch) skipIDs(r Rollback) {
-	if r.Event == "" || b.skips.has(key{text: r.Event}) {
+	if r.Event == "" || b.skips.has(r.Event) {
 		return
 	}
 	highest := max(b.idFloor, r.HighestID)

@@ -99,7 +99,7 @@ func (b *batch) eraseUnusedSettings(subject string) {
 
 // deleteContext keeps the context's highest id and its settings.
 func (b *batch) deleteContext(context string) *Refusal {
-	c := b.contexts.get(key{text: context})
+	c := b.contexts.get(context)
 	if c.versions > 0 {
 		return refuse(CodeContextNotEmpty, "Context '%s' is not empty. Delete its subjects permanently first.",
 			ContextName(context))

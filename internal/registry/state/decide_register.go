@@ -97,7 +97,7 @@ func (b *batch) register(c Change) *Refusal {
 			return refusal
 		}
 	}
-	if context != "" && !b.contexts.get(key{text: context}).declared {
+	if context != "" && !b.contexts.get(context).declared {
 		b.put(contextRecord(context))
 	}
 	b.put(schemaRecord(c.Subject, number, false, schema))
@@ -143,7 +143,7 @@ func (b *batch) schemaFor(context string, c Change) (*Schema, *Refusal) {
 	sum := content.Sum()
 	if c.ID != nil {
 		known := b.Schema(context, *c.ID)
-		retired, isRetired := b.retired.find(key{context + ":", *c.ID})
+		retired, isRetired := b.retired.row(context).find(*c.ID)
 		switch {
 		case known != nil && known.means(content):
 			return known, nil

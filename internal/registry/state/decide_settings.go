@@ -82,15 +82,10 @@ func (b *batch) setMode(c Change) *Refusal {
 // releaseIDs lets an import start again in a context whose schemas were all deleted permanently.
 // It is the only way in which an id can get a second meaning, and it takes an operator's force=true.
 func (b *batch) releaseIDs(context string) {
-	if b.contexts.get(key{text: context}).versions > 0 {
+	if b.contexts.get(context).versions > 0 {
 		return
 	}
-	retired := false
-	for range b.retired.withPrefix(context + ":") {
-		retired = true
-		break
-	}
-	if retired {
+	if !b.retired.row(context).isEmpty() {
 		b.add(noteRecord(context, noteKey{Note: noteReleasedIDs}, noteValue{}))
 	}
 }

@@ -34,52 +34,61 @@ func (e *Editor) Image() *Image {
 // Lost notes that records at this offset are missing or unreadable. That stops registrations until
 // an operator accepts it.
 func (e *Editor) Lost(offset int64, cause error) {
-	k := offsetKey(offset)
-	if e.image.accepted.has(k) || e.image.losses.has(k) {
+	if e.image.accepted.has(offset) || e.image.losses.has(offset) {
 		return
 	}
 	loss := Loss{Offset: offset, Cause: fmt.Sprintf("%.300v", cause)}
-	e.image.losses.put(e.owner, k, loss)
+	e.image.losses.put(e.owner, offset, loss)
 	e.image.counts.Unaccepted++
 	e.image.bytes += nodeBytes + int64(len(loss.Cause))
 }
 
 func (e *Editor) accept(offset int64) {
-	k := offsetKey(offset)
-	if loss, found := e.image.losses.find(k); found {
-		e.image.losses.remove(e.owner, k)
+	if loss, found := e.image.losses.find(offset); found {
+		e.image.losses.remove(e.owner, offset)
 		e.image.counts.Unaccepted--
 		e.image.bytes -= nodeBytes + int64(len(loss.Cause))
 	}
-	set(e, &e.image.accepted, k, struct{}{})
-}
-
-func offsetKey(offset int64) key {
-	return key{text: string(binary.BigEndian.AppendUint64(nil, uint64(offset)))}
-}
-
-// set and unset change a tree, and count the memory of its nodes and keys.
-func set[V any](e *Editor, t *tree[V], k key, value V) {
-	if t.put(e.owner, k, value) {
-		e.image.bytes += nodeBytes + int64(len(k.text))
+	if _, replaced := e.image.accepted.put(e.owner, offset, struct{}{}); !replaced {
+		e.image.bytes += nodeBytes
 	}
 }
 
-func unset[V any](e *Editor, t *tree[V], k key) {
+// set and unset change a tree, and count the memory of its nodes and keys.
+func set[V any](e *Editor, t *tree[string, V], k string, value V) {
+	if _, replaced := t.put(e.owner, k, value); !replaced {
+		e.image.bytes += nodeBytes + int64(len(k))
+	}
+}
+
+func unset[V any](e *Editor, t *tree[string, V], k string) {
 	if t.has(k) {
-		e.image.bytes -= nodeBytes + int64(len(k.text))
+		e.image.bytes -= nodeBytes + int64(len(k))
 		t.remove(e.owner, k)
 	}
 }
 
+// setCell and unsetCell do the same for a table.
+func setCell[V any](e *Editor, t *table[V], text string, number int32, value V) {
+	if t.put(e.owner, text, number, value) {
+		e.image.bytes += nodeBytes + int64(len(text))
+	}
+}
+
+func unsetCell[V any](e *Editor, t *table[V], text string, number int32) {
+	if t.remove(e.owner, text, number) {
+		e.image.bytes -= nodeBytes + int64(len(text))
+	}
+}
+
 func (e *Editor) editContext(context string, edit func(*contextState)) {
-	c := e.image.contexts.get(key{text: context})
+	c := e.image.contexts.get(context)
 	edit(&c)
 	if c == (contextState{}) {
-		unset(e, &e.image.contexts, key{text: context})
+		unset(e, &e.image.contexts, context)
 		return
 	}
-	set(e, &e.image.contexts, key{text: context}, c)
+	set(e, &e.image.contexts, context, c)
 }
 
 // hash mixes all that a check can rely on. The constants are SplitMix64's.
@@ -103,21 +112,20 @@ func (e *Editor) addVersion(v *Version) {
 		i.counts.Subjects++
 	}
 	subject.count++
-	subject.all.put(e.owner, key{number: v.Number}, v)
+	subject.all.put(e.owner, v.Number, v)
 	if !v.Deleted {
-		subject.live.put(e.owner, key{number: v.Number}, v)
+		subject.live.put(e.owner, v.Number, v)
 	}
 	subject.digest += v.hash()
-	set(e, &i.subjects, key{text: v.Subject}, subject)
+	set(e, &i.subjects, v.Subject, subject)
 
-	id := key{v.Schema.Context, v.Schema.ID}
-	used := i.schemas.get(id)
+	used := i.schemas.row(v.Schema.Context).get(v.Schema.ID)
 	if used.schema == nil {
 		used.schema = v.Schema
 		e.index(v.Schema, 1)
 	}
-	used.uses.put(e.owner, key{v.Subject, v.Number}, v)
-	i.schemas.put(e.owner, id, used)
+	used.uses.put(e.owner, v.Subject, v.Number, v)
+	i.schemas.put(e.owner, v.Schema.Context, v.Schema.ID, used)
 
 	e.editContext(v.Schema.Context, func(c *contextState) {
 		c.highestID = max(c.highestID, v.Schema.ID)
@@ -131,22 +139,21 @@ func (e *Editor) addVersion(v *Version) {
 func (e *Editor) removeVersion(v *Version) {
 	i := &e.image
 	subject := i.Subject(v.Subject)
-	subject.all.remove(e.owner, key{number: v.Number})
-	subject.live.remove(e.owner, key{number: v.Number})
+	subject.all.remove(e.owner, v.Number)
+	subject.live.remove(e.owner, v.Number)
 	subject.digest -= v.hash()
 	subject.count--
-	i.subjects.put(e.owner, key{text: v.Subject}, subject)
+	i.subjects.put(e.owner, v.Subject, subject)
 	if !subject.Exists(true) {
-		unset(e, &i.subjects, key{text: v.Subject})
+		unset(e, &i.subjects, v.Subject)
 		i.counts.Subjects--
 	}
 
-	id := key{v.Schema.Context, v.Schema.ID}
-	used := i.schemas.get(id)
-	used.uses.remove(e.owner, key{v.Subject, v.Number})
-	i.schemas.put(e.owner, id, used)
-	if used.uses.isEmpty() {
-		i.schemas.remove(e.owner, id)
+	used := i.schemas.row(v.Schema.Context).get(v.Schema.ID)
+	used.uses.remove(e.owner, v.Subject, v.Number)
+	i.schemas.put(e.owner, v.Schema.Context, v.Schema.ID, used)
+	if used.uses.rows.isEmpty() {
+		i.schemas.remove(e.owner, v.Schema.Context, v.Schema.ID)
 		e.index(v.Schema, -1)
 	}
 
@@ -158,11 +165,11 @@ func (e *Editor) removeVersion(v *Version) {
 // index enters a schema into the indexes and counts if sign is 1, and takes it out if it is -1.
 func (e *Editor) index(s *Schema, sign int64) {
 	i := &e.image
-	edit := func(t *tree[*Schema], text string) {
+	edit := func(t *table[*Schema], text string) {
 		if sign > 0 {
-			set(e, t, key{text, s.ID}, s)
+			setCell(e, t, text, s.ID, s)
 		} else {
-			unset(e, t, key{text, s.ID})
+			unsetCell(e, t, text, s.ID)
 		}
 	}
 	edit(&i.byGUID, string(s.GUID[:])+s.Context)

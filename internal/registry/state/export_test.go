@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,17 +16,21 @@ func (i *Image) Dump() string {
 			fmt.Fprintf(&out, "  %d: id %d, deleted %t, %s %s\n", v.Number, v.Schema.ID, v.Deleted, v.Schema.identity, v.Schema.fields)
 		}
 	}
-	for _, index := range []tree[*Schema]{i.byContent, i.byGUID, i.byReference} {
-		for k := range index.all() {
-			fmt.Fprintf(&out, "index %q %d\n", k.text, k.number)
+	for _, index := range []table[*Schema]{i.byContent, i.byGUID, i.byReference} {
+		for text, row := range index.rows.all() {
+			for id := range row.all() {
+				fmt.Fprintf(&out, "index %q %d\n", text, id)
+			}
 		}
 	}
 	for k, config := range i.configs.all() {
-		fmt.Fprintf(&out, "config %s %s\n", k.text, encode(config))
+		fmt.Fprintf(&out, "config %s %s\n", k, encode(config))
 	}
 	dumpTree(&out, "context", i.contexts)
 	dumpTree(&out, "mode", i.modes)
-	dumpTree(&out, "retired", i.retired)
+	for context, row := range i.retired.rows.all() {
+		dumpTree(&out, "retired in "+context, row)
+	}
 	dumpTree(&out, "skip", i.skips)
 	dumpTree(&out, "loss", i.losses)
 	dumpTree(&out, "spellings", i.spellings)
@@ -36,8 +41,8 @@ func (i *Image) Dump() string {
 	return out.String()
 }
 
-func dumpTree[V any](out *strings.Builder, name string, t tree[V]) {
+func dumpTree[K cmp.Ordered, V any](out *strings.Builder, name string, t tree[K, V]) {
 	for k, value := range t.all() {
-		fmt.Fprintf(out, "%s %q %d: %v\n", name, k.text, k.number, value)
+		fmt.Fprintf(out, "%s %#v: %v\n", name, k, value)
 	}
 }

@@ -36,8 +36,8 @@ func (i *Image) GivenIDs() iter.Seq[GivenID] {
 		if !yield(GivenID{ID: i.idFloor, Everywhere: true}) {
 			return
 		}
-		for k, c := range i.contexts.all() {
-			if !yield(GivenID{ID: c.highestID, Context: k.text}) {
+		for context, c := range i.contexts.all() {
+			if !yield(GivenID{ID: c.highestID, Context: context}) {
 				return
 			}
 		}

@@ -10,29 +10,29 @@ import (
 // Image is the registry at one offset. It is immutable, and the zero value is empty. Its methods
 // take subjects in their Canonical form.
 type Image struct {
-	subjects tree[Subject]
-	schemas  tree[usedSchema] // by context and id
-	contexts tree[contextState]
-	configs  tree[*Config]
-	modes    tree[Mode]
+	subjects tree[string, Subject]
+	schemas  table[usedSchema] // by context and id
+	contexts tree[string, contextState]
+	configs  tree[string, *Config]
+	modes    tree[string, Mode]
 
 	// These are indexes of schemas. The number in a key is the id.
-	byContent   tree[*Schema]
-	byGUID      tree[*Schema]
-	byReference tree[*Schema]
+	byContent   table[*Schema]
+	byGUID      table[*Schema]
+	byReference table[*Schema]
 
 	// retired has the sums of permanently deleted schemas, by context and id.
-	retired tree[Sum]
+	retired table[Sum]
 	// skips has the events for which ids were skipped. New ids are above idFloor.
-	skips   tree[struct{}]
+	skips   tree[string, struct{}]
 	idFloor int32
 	// losses and accepted are keyed by offset. A loss leaves the first when it enters the second.
-	losses   tree[Loss]
-	accepted tree[struct{}]
+	losses   tree[int64, Loss]
+	accepted tree[int64, struct{}]
 
 	// See spellings.go.
-	spellings tree[[]string]
-	orphans   tree[schemaID]
+	spellings tree[string, []string]
+	orphans   tree[string, schemaID]
 
 	counts Counts
 	bytes  int64
@@ -48,7 +48,7 @@ type Version struct {
 
 // Subject has the versions of one subject. The zero value has none.
 type Subject struct {
-	all, live tree[*Version]
+	all, live tree[int32, *Version]
 	// digest is the sum of the versions' hashes, so it does not depend on their order in the log.
 	digest uint64
 	count  int
@@ -57,7 +57,7 @@ type Subject struct {
 
 type usedSchema struct {
 	schema *Schema
-	uses   tree[*Version] // by subject and version
+	uses   table[*Version] // by subject and version
 }
 
 type contextState struct {
@@ -88,20 +88,14 @@ type Counts struct{ Subjects, Versions, Schemas, Skipped, Unaccepted int64 }
 func (i *Image) Counts() Counts { return i.counts }
 
 // Subject returns the versions of a subject, which may be none.
-func (i *Image) Subject(subject string) Subject { return i.subjects.get(key{text: subject}) }
+func (i *Image) Subject(subject string) Subject { return i.subjects.get(subject) }
 
 // Subjects yields the subjects that begin with a prefix, in the order of their names.
 func (i *Image) Subjects(prefix string) iter.Seq2[string, Subject] {
-	return func(yield func(string, Subject) bool) {
-		for k, subject := range i.subjects.withPrefix(prefix) {
-			if !yield(k.text, subject) {
-				return
-			}
-		}
-	}
+	return withPrefix(i.subjects, prefix)
 }
 
-func (s Subject) versions(withDeleted bool) tree[*Version] {
+func (s Subject) versions(withDeleted bool) tree[int32, *Version] {
 	if withDeleted {
 		return s.all
 	}
@@ -112,7 +106,7 @@ func (s Subject) versions(withDeleted bool) tree[*Version] {
 func (s Subject) Exists(withDeleted bool) bool { return !s.versions(withDeleted).isEmpty() }
 
 // Version returns a version, also a soft-deleted one, or nil.
-func (s Subject) Version(number int32) *Version { return s.all.get(key{number: number}) }
+func (s Subject) Version(number int32) *Version { return s.all.get(number) }
 
 // Latest returns the highest version that is not deleted, or nil.
 func (s Subject) Latest() *Version { return s.live.last() }
@@ -127,7 +121,7 @@ func (s Subject) Backward(withDeleted bool) iter.Seq[*Version] {
 	return s.versions(withDeleted).backward()
 }
 
-func values[V any](entries iter.Seq2[key, V]) iter.Seq[V] {
+func values[K, V any](entries iter.Seq2[K, V]) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		for _, value := range entries {
 			if !yield(value) {
@@ -160,7 +154,7 @@ func (i *Image) Version(subject string, number int32, withDeleted bool) (*Versio
 	if number == Latest {
 		return s.versions(!s.Exists(false)).last(), nil
 	}
-	if version := s.versions(withDeleted).get(key{number: number}); version != nil {
+	if version := s.versions(withDeleted).get(number); version != nil {
 		return version, nil
 	}
 	return nil, NoVersion(subject, number)
@@ -169,12 +163,12 @@ func (i *Image) Version(subject string, number int32, withDeleted bool) (*Versio
 // Schema returns the schema with an id, or nil. It exists while a version has it, even a
 // soft-deleted one.
 func (i *Image) Schema(context string, id int32) *Schema {
-	return i.schemas.get(key{context, id}).schema
+	return i.schemas.row(context).get(id).schema
 }
 
 // Uses yields the versions that have a schema, in the order of subject and version.
 func (i *Image) Uses(s *Schema) iter.Seq[*Version] {
-	return values(i.schemas.get(key{s.Context, s.ID}).uses.all())
+	return i.schemas.row(s.Context).get(s.ID).uses.withPrefix("")
 }
 
 // Use returns the lowest version of a subject that has an id, or nil.
@@ -186,23 +180,17 @@ func (i *Image) Use(subject string, id int32) *Version {
 }
 
 func (i *Image) usesIn(subject string, id int32) iter.Seq[*Version] {
-	return func(yield func(*Version) bool) {
-		for k, version := range i.schemas.get(key{ContextOf(subject), id}).uses.withPrefix(subject) {
-			if k.text != subject || !yield(version) {
-				return
-			}
-		}
-	}
+	return values(i.schemas.row(ContextOf(subject)).get(id).uses.row(subject).all())
 }
 
 // SchemasWithGUID yields the ids of one content, beginning with the default context.
 func (i *Image) SchemasWithGUID(guid uuid.UUID) iter.Seq[*Schema] {
-	return values(i.byGUID.withPrefix(string(guid[:])))
+	return i.byGUID.withPrefix(string(guid[:]))
 }
 
 // schemaWith returns the highest id of a context that has this content, or nil.
 func (i *Image) schemaWith(context string, sum Sum) (found *Schema) {
-	for _, s := range i.byContent.withPrefix(contentKey(context, string(sum[:]))) {
+	for s := range i.byContent.withPrefix(contentKey(context, string(sum[:]))) {
 		if s.Context == context && s.sum == sum {
 			found = s
 		}
@@ -216,7 +204,7 @@ func (i *Image) SchemasWithIdentity(context, identity string) iter.Seq[*Schema] 
 		if identity == "" {
 			return
 		}
-		for _, s := range i.byContent.withPrefix(contentKey(context, identity)) {
+		for s := range i.byContent.withPrefix(contentKey(context, identity)) {
 			if s.Context == context && s.identity == identity && !yield(s) {
 				return
 			}
@@ -230,7 +218,7 @@ func contentKey(context, hash string) string {
 }
 
 // HighestID returns the highest id that a context has ever had.
-func (i *Image) HighestID(context string) int32 { return i.contexts.get(key{text: context}).highestID }
+func (i *Image) HighestID(context string) int32 { return i.contexts.get(context).highestID }
 
 // Contexts yields the default context, and then the others in the order of their names.
 func (i *Image) Contexts() iter.Seq[string] {
@@ -238,8 +226,8 @@ func (i *Image) Contexts() iter.Seq[string] {
 		if !yield("") {
 			return
 		}
-		for k, c := range i.contexts.withPrefix(".") {
-			if (c.declared || c.versions > 0) && !yield(k.text) {
+		for context, c := range withPrefix(i.contexts, ".") {
+			if (c.declared || c.versions > 0) && !yield(context) {
 				return
 			}
 		}
@@ -252,7 +240,7 @@ func (i *Image) Losses() iter.Seq[Loss] { return values(i.losses.all()) }
 // VersionWith returns the highest version of a subject that has exactly this content, or nil.
 func (i *Image) VersionWith(subject string, c Content, withDeleted bool) (found *Version) {
 	context, sum := ContextOf(subject), c.Sum()
-	for _, s := range i.byContent.withPrefix(contentKey(context, string(sum[:]))) {
+	for s := range i.byContent.withPrefix(contentKey(context, string(sum[:]))) {
 		for version := range i.usesIn(subject, s.ID) {
 			if s.sum == sum && (withDeleted || !version.Deleted) && (found == nil || version.Number > found.Number) {
 				found = version

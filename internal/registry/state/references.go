@@ -80,7 +80,7 @@ func (i *Image) isReferenced(subject string, version int32) bool {
 // of context and id.
 func (i *Image) Referrers(v *Version) iter.Seq[*Schema] {
 	return func(yield func(*Schema) bool) {
-		for _, schema := range i.byReference.withPrefix(referenceKey(v.Subject, v.Number)) {
+		for schema := range i.byReference.withPrefix(referenceKey(v.Subject, v.Number)) {
 			if i.isLive(schema) && !yield(schema) {
 				return
 			}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 )
@@ -108,10 +109,10 @@ func (e *Editor) applyConfig(subject string, r Record) error {
 	e.noteSpelling(subjectKey(keyConfig, subject), r, previous != nil)
 	e.image.bytes += config.Bytes() - previous.Bytes()
 	if config == nil {
-		unset(e, &e.image.configs, key{text: subject})
+		unset(e, &e.image.configs, subject)
 		return nil
 	}
-	set(e, &e.image.configs, key{text: subject}, config)
+	set(e, &e.image.configs, subject, config)
 	return nil
 }
 
@@ -124,15 +125,15 @@ func (e *Editor) applyMode(subject string, r Record) error {
 	}
 	e.noteSpelling(subjectKey(keyMode, subject), r, e.image.OwnMode(subject) != "")
 	if value.Mode == "" {
-		unset(e, &e.image.modes, key{text: subject})
+		unset(e, &e.image.modes, subject)
 		return nil
 	}
-	set(e, &e.image.modes, key{text: subject}, value.Mode)
+	set(e, &e.image.modes, subject, value.Mode)
 	return nil
 }
 
 func (e *Editor) applyContext(context string, r Record) {
-	e.noteSpelling(contextRecord(context).Key, r, e.image.contexts.get(key{text: context}).declared)
+	e.noteSpelling(contextRecord(context).Key, r, e.image.contexts.get(context).declared)
 	e.editContext(context, func(c *contextState) { c.declared = r.Value != nil })
 }
 
@@ -198,17 +199,13 @@ func (e *Editor) applyNote(k anyKey, r Record) error {
 		if len(value.Sum) != len(Sum{}) {
 			return errors.New("the record of a retired id has no hash")
 		}
-		set(e, &i.retired, key{context + ":", k.ID}, Sum(value.Sum))
+		setCell(e, &i.retired, context, k.ID, Sum(value.Sum))
 	case noteReleasedIDs:
-		var released []key
-		for id := range i.retired.withPrefix(context + ":") {
-			released = append(released, id)
-		}
-		for _, id := range released {
-			unset(e, &i.retired, id)
+		for id := range maps.Collect(i.retired.row(context).all()) { // a copy, since the row changes
+			unsetCell(e, &i.retired, context, id)
 		}
 	case noteSkippedIDs:
-		set(e, &i.skips, key{text: k.Event}, struct{}{})
+		set(e, &i.skips, k.Event, struct{}{})
 		i.idFloor = max(i.idFloor, value.ID)
 	case noteAcceptedLoss:
 		e.accept(k.Offset)

@@ -134,7 +134,8 @@ func TestSearchLooksAtEachVersionOnce(t *testing.T) {
 func TestBytesEstimateTheHeap(t *testing.T) {
 	contract := `"references":[{"name":"n","subject":"s","version":1}],"metadata":{"properties":{"a":"b"}},` +
 		`"ruleSet":{"domainRules":[{"name":"r","type":"CEL"}]},`
-	for _, s := range shapes() {
+	pairs := shape{"pairs", func(n int) (string, int) { return fmt.Sprintf("topic-%d-value", n/2), 1 + n%2 }}
+	for _, s := range append(shapes(), pairs) {
 		for _, members := range []string{"", contract} {
 			all := s.records(2000, members)
 			before := liveheap.Bytes()
@@ -187,6 +188,20 @@ func BenchmarkRegistration(b *testing.B) {
 		register := s.registrar(b, all)
 		for b.Loop() {
 			register()
+		}
+	})
+}
+
+func BenchmarkLookup(b *testing.B) {
+	forSizes(b, func(b *testing.B, s shape, all []state.Record) {
+		image, n := replay(b, all), 0
+		for b.Loop() {
+			n = (n + 7919) % len(all) // a prime, so that neighbours do not share the CPU's cache
+			for version := range image.Uses(image.Schema("", int32(n+1))) {
+				if image.Subject(version.Subject).Version(version.Number) != version {
+					b.Fatalf("%v is missing", version)
+				}
+			}
 		}
 	})
 }

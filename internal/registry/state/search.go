@@ -12,7 +12,7 @@ const scannedVersions = 32
 // because that takes a parser. So the first search does, and all images of the subject share it.
 // It is immutable.
 type searchIndex struct {
-	byKey tree[struct{}] // by the beginning of the lookup key, and the version
+	byKey table[struct{}] // by the beginning of the lookup key, and the version
 	// It covers the versions up to highest, whose hashes add up to digest.
 	highest int32
 	digest  uint64
@@ -31,15 +31,15 @@ func (s Subject) Search(lookup Sum, keysOf func(*Schema) (*Keys, error)) (iter.S
 		if err != nil {
 			return nil, err
 		}
-		index.byKey.put(o, key{string(keys.Lookup[:8]), version.Number}, struct{}{})
+		index.byKey.put(o, string(keys.Lookup[:8]), version.Number, struct{}{})
 	}
 	if len(missing) > 0 {
 		index.highest, index.digest = missing[0].Number, s.digest
 		s.index.Store(&index)
 	}
 	var found []*Version
-	for k := range index.byKey.withPrefix(string(lookup[:8])) {
-		found = append(found, s.Version(k.number))
+	for number := range index.byKey.row(string(lookup[:8])).all() {
+		found = append(found, s.Version(number))
 	}
 	slices.Reverse(found)
 	return slices.Values(found), nil

@@ -87,7 +87,7 @@ func scopesOf(subject string) [3]string {
 
 // OwnConfig returns what was set for exactly this subject or context, or nil. The subject "" is the
 // default context.
-func (i *Image) OwnConfig(subject string) *Config { return i.configs.get(key{text: subject}) }
+func (i *Image) OwnConfig(subject string) *Config { return i.configs.get(subject) }
 
 // Config returns the settings in force. Each falls back to the context, and then to GlobalContext.
 func (i *Image) Config(subject string) (config Config) {
@@ -115,8 +115,8 @@ func (i *Image) Resolve(subject string) string {
 // Aliases yields each subject that is an alias, and the subject that it stands for.
 func (i *Image) Aliases() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		for k := range i.configs.all() {
-			if target := i.Resolve(k.text); target != k.text && !yield(k.text, target) {
+		for subject := range i.configs.all() {
+			if target := i.Resolve(subject); target != subject && !yield(subject, target) {
 				return
 			}
 		}
@@ -124,13 +124,13 @@ func (i *Image) Aliases() iter.Seq2[string, string] {
 }
 
 // OwnMode returns what was set for exactly this subject or context, or "".
-func (i *Image) OwnMode(subject string) Mode { return i.modes.get(key{text: subject}) }
+func (i *Image) OwnMode(subject string) Mode { return i.modes.get(subject) }
 
 // SubjectsWithMode yields the subjects of a context that have their own mode.
 func (i *Image) SubjectsWithMode(context string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for k := range i.modes.withPrefix(Join(context, "")) {
-			if in, name := Split(k.text); in == context && name != "" && !yield(k.text) {
+		for subject := range withPrefix(i.modes, Join(context, "")) {
+			if in, name := Split(subject); in == context && name != "" && !yield(subject) {
 				return
 			}
 		}

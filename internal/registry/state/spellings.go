@@ -19,7 +19,7 @@ const noID = -1
 
 // spellingsOf returns the spellings that have a value. exists says whether the image has the entry.
 func (i *Image) spellingsOf(own string, exists bool) []string {
-	spellings := i.spellings.get(key{text: own})
+	spellings := i.spellings.get(own)
 	if spellings == nil && exists {
 		return []string{own}
 	}
@@ -40,30 +40,29 @@ func (e *Editor) noteSpelling(ownKey []byte, r Record, exists bool) {
 		spellings = nil
 	}
 	e.setSpellings(own, spellings)
-	unset(e, &e.image.orphans, key{text: own})
+	unset(e, &e.image.orphans, own)
 }
 
 // orphan notes the spellings that are left of a key which the image does not have.
 func (e *Editor) orphan(own string, spellings []string, contested schemaID) {
 	e.setSpellings(own, spellings)
 	if len(spellings) == 0 {
-		unset(e, &e.image.orphans, key{text: own})
+		unset(e, &e.image.orphans, own)
 		return
 	}
-	set(e, &e.image.orphans, key{text: own}, contested)
+	set(e, &e.image.orphans, own, contested)
 }
 
 func (e *Editor) setSpellings(own string, spellings []string) {
-	k := key{text: own}
-	for _, spelling := range e.image.spellings.get(k) {
+	for _, spelling := range e.image.spellings.get(own) {
 		e.image.bytes -= int64(32 + len(spelling))
 	}
 	for _, spelling := range spellings {
 		e.image.bytes += int64(32 + len(spelling))
 	}
 	if len(spellings) == 0 {
-		unset(e, &e.image.spellings, k)
+		unset(e, &e.image.spellings, own)
 		return
 	}
-	set(e, &e.image.spellings, k, spellings)
+	set(e, &e.image.spellings, own, spellings)
 }

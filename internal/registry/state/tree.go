@@ -2,216 +2,203 @@ package state
 
 import (
 	"cmp"
-	"encoding/binary"
 	"iter"
 	"strings"
+
+	"k8s.io/utils/third_party/forked/golang/btree"
 )
 
-// key orders the entries of all trees, first by text and then by number.
-type key struct {
-	text   string
-	number int32
-}
+// treeDegree balances the depth of a lookup against the size of the nodes that a change copies.
+const treeDegree = 16
 
-func (k key) compare(other key) int {
-	if order := strings.Compare(k.text, other.text); order != 0 {
-		return order
-	}
-	return cmp.Compare(k.number, other.number)
-}
-
-// lead returns the beginning of the text as a number that sorts like it.
-func (k key) lead() uint64 {
-	var lead [8]byte
-	copy(lead[:], k.text)
-	return binary.BigEndian.Uint64(lead[:])
-}
-
-// owner marks the nodes that an editor has made since it last gave out an image. No reader can
+// owner marks the trees that an editor has changed since it last gave out an image. No reader can
 // have them, so the editor changes them in place. It has a size, or all owners could be equal.
 type owner struct{ _ byte }
 
-// tree is an AVL tree whose copies share their nodes. A change copies only the path to its key.
-// The zero value is empty.
-type tree[V any] struct{ root *node[V] }
+// tree is a sorted map whose copies share their nodes. The zero value is empty.
+type tree[K cmp.Ordered, V any] struct{ root *root[K, V] }
 
-type node[V any] struct {
-	// lead saves most comparisons a read of the text, which in a large tree is a cache miss.
-	lead     uint64
-	text     string
-	number   int32
-	height   int8
-	children [2]*node[V]
-	owner    *owner
-	value    V
+// root has either one entry or many. Most subjects have one version and most schemas one use, and
+// a B-tree for each would take several times the memory.
+type root[K cmp.Ordered, V any] struct {
+	owner *owner
+	one   entry[K, V]
+	many  *btree.BTree[entry[K, V]]
 }
 
-func (n *node[V]) key() key { return key{n.text, n.number} }
-
-// locate compares a key, which has this lead, with that of the node.
-func (n *node[V]) locate(k key, lead uint64) int {
-	if lead != n.lead {
-		return cmp.Compare(lead, n.lead)
-	}
-	return k.compare(n.key())
+type entry[K cmp.Ordered, V any] struct {
+	key   K
+	value V
 }
 
-func (t tree[V]) isEmpty() bool { return t.root == nil }
+func (t tree[K, V]) isEmpty() bool { return t.root == nil }
 
-func (t tree[V]) find(k key) (value V, found bool) {
-	lead := k.lead()
-	for n := t.root; n != nil; {
-		order := n.locate(k, lead)
-		if order == 0 {
-			return n.value, true
-		}
-		n = n.children[sideOf(order)]
+func (t tree[K, V]) find(key K) (value V, found bool) {
+	switch {
+	case t.root == nil:
+	case t.root.many != nil:
+		e, found := t.root.many.Get(entry[K, V]{key: key})
+		return e.value, found
+	case t.root.one.key == key:
+		return t.root.one.value, true
 	}
 	return value, false
 }
 
 // get returns the zero value for a missing key.
-func (t tree[V]) get(k key) V {
-	value, _ := t.find(k)
+func (t tree[K, V]) get(key K) V {
+	value, _ := t.find(key)
 	return value
 }
 
-func (t tree[V]) has(k key) bool {
-	_, found := t.find(k)
+func (t tree[K, V]) has(key K) bool {
+	_, found := t.find(key)
 	return found
 }
 
-func sideOf(order int) int {
-	if order < 0 {
-		return 0
+// all yields the entries in ascending order.
+func (t tree[K, V]) all() iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		if t.root != nil && t.root.many != nil {
+			t.root.many.Ascend(func(e entry[K, V]) bool { return yield(e.key, e.value) })
+		} else if t.root != nil {
+			yield(t.root.one.key, t.root.one.value)
+		}
 	}
-	return 1
 }
 
-// withPrefix yields the entries whose text begins with prefix, in ascending order.
-func (t tree[V]) withPrefix(prefix string) iter.Seq2[key, V] {
-	return func(yield func(key, V) bool) { t.root.ascend(prefix, yield) }
-}
-
-func (t tree[V]) all() iter.Seq2[key, V] { return t.withPrefix("") }
-
-func (n *node[V]) ascend(prefix string, yield func(key, V) bool) bool {
-	if n == nil {
-		return true
+// withPrefix yields the entries whose key begins with prefix, in ascending order.
+func withPrefix[V any](t tree[string, V], prefix string) iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) {
+		visit := func(e entry[string, V]) bool {
+			return strings.HasPrefix(e.key, prefix) && yield(e.key, e.value)
+		}
+		if t.root != nil && t.root.many != nil {
+			t.root.many.AscendGreaterOrEqual(entry[string, V]{key: prefix}, visit)
+		} else if t.root != nil {
+			visit(t.root.one)
+		}
 	}
-	if n.text < prefix {
-		return n.children[1].ascend(prefix, yield)
-	}
-	return n.children[0].ascend(prefix, yield) && strings.HasPrefix(n.text, prefix) &&
-		yield(n.key(), n.value) && n.children[1].ascend(prefix, yield)
 }
 
 // backward yields the values in descending order.
-func (t tree[V]) backward() iter.Seq[V] {
-	return func(yield func(V) bool) { t.root.descend(yield) }
-}
-
-func (n *node[V]) descend(yield func(V) bool) bool {
-	return n == nil || n.children[1].descend(yield) && yield(n.value) && n.children[0].descend(yield)
+func (t tree[K, V]) backward() iter.Seq[V] {
+	return func(yield func(V) bool) {
+		if t.root != nil && t.root.many != nil {
+			t.root.many.Descend(func(e entry[K, V]) bool { return yield(e.value) })
+		} else if t.root != nil {
+			yield(t.root.one.value)
+		}
+	}
 }
 
 // last returns the value with the highest key, or the zero value.
-func (t tree[V]) last() (value V) {
-	for n := t.root; n != nil; n = n.children[1] {
-		value = n.value
+func (t tree[K, V]) last() (value V) {
+	switch {
+	case t.root == nil:
+		return value
+	case t.root.many == nil:
+		return t.root.one.value
 	}
-	return value
+	e, _ := t.root.many.Max()
+	return e.value
+}
+
+// put returns the value that it has replaced, if any.
+func (t *tree[K, V]) put(o *owner, key K, value V) (old V, replaced bool) {
+	e := entry[K, V]{key, value}
+	if t.root == nil {
+		t.root = &root[K, V]{owner: o, one: e}
+		return old, false
+	}
+	if t.root.many != nil || t.root.one.key != key {
+		e, replaced = t.editable(o).ReplaceOrInsert(e)
+		return e.value, replaced
+	}
+	old = t.root.one.value
+	if t.root.owner != o {
+		t.root = &root[K, V]{owner: o}
+	}
+	t.root.one = e
+	return old, true
+}
+
+func (t *tree[K, V]) remove(o *owner, key K) {
+	if !t.has(key) {
+		return
+	}
+	if t.root.many == nil {
+		t.root = nil
+		return
+	}
+	many := t.editable(o)
+	many.Delete(entry[K, V]{key: key})
+	if many.Len() == 1 {
+		t.root = &root[K, V]{owner: o}
+		t.root.one, _ = many.Min()
+	}
+}
+
+// editable returns the entries of a tree that is not empty, in a B-tree that no reader has.
+func (t *tree[K, V]) editable(o *owner) *btree.BTree[entry[K, V]] {
+	switch old := t.root; {
+	case old.many == nil:
+		less := func(a, b entry[K, V]) bool { return a.key < b.key }
+		// A list of free nodes would keep memory that the image does not count.
+		many := btree.NewWithFreeList(treeDegree, less, btree.NewFreeList[entry[K, V]](0))
+		many.ReplaceOrInsert(old.one)
+		t.root = &root[K, V]{owner: o, many: many}
+	case old.owner != o:
+		// Clone writes to its receiver, which other goroutines are reading.
+		shared := *old.many
+		t.root = &root[K, V]{owner: o, many: shared.Clone()}
+	}
+	return t.root.many
+}
+
+// table is a tree whose keys are a text and a number, such as a context and an id.
+type table[V any] struct{ rows tree[string, tree[int32, V]] }
+
+func (t table[V]) row(text string) tree[int32, V] { return t.rows.get(text) }
+
+// withPrefix yields the values whose text begins with prefix, by text and then by number.
+func (t table[V]) withPrefix(prefix string) iter.Seq[V] {
+	return func(yield func(V) bool) {
+		for _, row := range withPrefix(t.rows, prefix) {
+			for _, value := range row.all() {
+				if !yield(value) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // put reports whether the key is new.
-func (t *tree[V]) put(o *owner, k key, value V) (added bool) {
-	t.root, added = t.root.put(o, k, k.lead(), value)
-	return added
+func (t *table[V]) put(o *owner, text string, number int32, value V) (added bool) {
+	// Most texts are new, so trying that first saves the replay a search for each.
+	var row tree[int32, V]
+	row.put(o, number, value)
+	row, existed := t.rows.put(o, text, row)
+	if !existed {
+		return true
+	}
+	_, replaced := row.put(o, number, value)
+	t.rows.put(o, text, row)
+	return !replaced
 }
 
-func (n *node[V]) put(o *owner, k key, lead uint64, value V) (_ *node[V], added bool) {
-	if n == nil {
-		return &node[V]{lead: lead, text: k.text, number: k.number, height: 1, owner: o, value: value}, true
+// remove reports whether the table had the key.
+func (t *table[V]) remove(o *owner, text string, number int32) (removed bool) {
+	row := t.row(text)
+	if !row.has(number) {
+		return false
 	}
-	n = n.ownedBy(o)
-	order := n.locate(k, lead)
-	if order == 0 {
-		n.value = value
-		return n, false
+	row.remove(o, number)
+	if row.isEmpty() {
+		t.rows.remove(o, text)
+	} else {
+		t.rows.put(o, text, row)
 	}
-	side := sideOf(order)
-	height := n.heightOf(side)
-	n.children[side], added = n.children[side].put(o, k, lead, value)
-	if n.heightOf(side) == height {
-		return n, added
-	}
-	return n.balanced(o), added
-}
-
-func (t *tree[V]) remove(o *owner, k key) {
-	if t.has(k) {
-		t.root = t.root.remove(o, k)
-	}
-}
-
-func (n *node[V]) remove(o *owner, k key) *node[V] {
-	order := k.compare(n.key())
-	if order == 0 && n.children[1] == nil {
-		return n.children[0]
-	}
-	n = n.ownedBy(o)
-	if order == 0 {
-		next := n.children[1]
-		for next.children[0] != nil {
-			next = next.children[0]
-		}
-		n.lead, n.text, n.number, n.value = next.lead, next.text, next.number, next.value
-		k = next.key()
-	}
-	side := sideOf(order)
-	n.children[side] = n.children[side].remove(o, k)
-	return n.balanced(o)
-}
-
-func (n *node[V]) ownedBy(o *owner) *node[V] {
-	if n.owner == o {
-		return n
-	}
-	clone := *n
-	clone.owner = o
-	return &clone
-}
-
-func (n *node[V]) heightOf(side int) int8 {
-	if n.children[side] == nil {
-		return 0
-	}
-	return n.children[side].height
-}
-
-func (n *node[V]) measure() { n.height = 1 + max(n.heightOf(0), n.heightOf(1)) }
-
-// balanced restores the balance of a node that o owns, after one of its subtrees has changed.
-func (n *node[V]) balanced(o *owner) *node[V] {
-	for side := range 2 {
-		if n.heightOf(side) <= n.heightOf(1-side)+1 {
-			continue
-		}
-		if child := n.children[side]; child.heightOf(1-side) > child.heightOf(side) {
-			n.children[side] = child.ownedBy(o).lift(o, 1-side)
-		}
-		return n.lift(o, side)
-	}
-	n.measure()
-	return n
-}
-
-// lift rotates a child into the place of its parent.
-func (n *node[V]) lift(o *owner, side int) *node[V] {
-	child := n.children[side].ownedBy(o)
-	n.children[side] = child.children[1-side]
-	child.children[1-side] = n
-	n.measure()
-	child.measure()
-	return child
+	return true
 }

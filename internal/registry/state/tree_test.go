@@ -1,62 +1,85 @@
 package state
 
 import (
+	"cmp"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"weak"
 
 	"kaas/internal/testkit/testutil"
 )
 
+type key struct {
+	text   string
+	number int32
+}
+
+func (k key) compare(other key) int {
+	return cmp.Or(strings.Compare(k.text, other.text), cmp.Compare(k.number, other.number))
+}
+
 func TestTreeKeepsItsSnapshots(t *testing.T) {
 	random := testutil.Rand(t)
 	type snapshot struct {
-		tree  tree[int]
+		table table[int]
 		model map[key]int
 	}
 	texts := []string{"", "a", "ab", "abc", "ac", "b", "b\x00", "long prefix a", "long prefix b"}
 	current, o := snapshot{model: map[key]int{}}, new(owner)
 	var snapshots []snapshot
 	for step := range 20_000 {
-		k := key{texts[random.IntN(len(texts))], random.Int32N(60)}
+		k := key{texts[random.IntN(len(texts))], 0}
+		k.number = random.Int32N(1 + 10*int32(len(k.text))) // rows of one entry, and of several nodes
 		if random.IntN(5) < 2 {
-			current.tree.remove(o, k)
+			current.table.remove(o, k.text, k.number)
 			delete(current.model, k)
 		} else {
-			current.tree.put(o, k, step)
+			current.table.put(o, k.text, k.number, step)
 			current.model[k] = step
 		}
 		if random.IntN(200) == 0 {
-			snapshots, o = append(snapshots, snapshot{current.tree, maps.Clone(current.model)}), new(owner)
+			snapshots, o = append(snapshots, snapshot{current.table, maps.Clone(current.model)}), new(owner)
 		}
 	}
 	for _, s := range snapshots {
-		checkBalance(t, s.tree.root)
+		keys := slices.SortedFunc(maps.Keys(s.model), key.compare)
 		for _, prefix := range append(texts, "aa", "c") {
-			var got []key
-			for k, value := range s.tree.withPrefix(prefix) {
-				if value != s.model[k] || s.tree.get(k) != value {
-					t.Fatalf("%v has %d, want %d", k, value, s.model[k])
+			var want []int
+			for _, k := range keys {
+				if got := s.table.row(k.text).get(k.number); got != s.model[k] {
+					t.Fatalf("%v has %d, want %d", k, got, s.model[k])
 				}
-				got = append(got, k)
+				if strings.HasPrefix(k.text, prefix) {
+					want = append(want, s.model[k])
+				}
 			}
-			want := slices.DeleteFunc(slices.SortedFunc(maps.Keys(s.model), key.compare),
-				func(k key) bool { return !strings.HasPrefix(k.text, prefix) })
-			if !slices.Equal(got, want) {
+			if got := slices.Collect(s.table.withPrefix(prefix)); !slices.Equal(got, want) {
 				t.Fatalf("the prefix %q yields %v, want %v", prefix, got, want)
 			}
 		}
 	}
 }
 
-func checkBalance(t *testing.T, n *node[int]) int8 {
-	if n == nil {
-		return 0
+// The image counts a deleted schema as free, so no node may keep a pointer to it.
+func TestTreeKeepsNoRemovedValue(t *testing.T) {
+	var values tree[int, *[64]byte]
+	var removed []weak.Pointer[[64]byte]
+	o := new(owner)
+	for i := range 1000 {
+		values.put(o, i, new([64]byte))
 	}
-	left, right := checkBalance(t, n.children[0]), checkBalance(t, n.children[1])
-	if n.height != 1+max(left, right) || left-right > 1 || right-left > 1 {
-		t.Fatalf("a node of height %d has subtrees of %d and %d", n.height, left, right)
+	for i := 0; i < 1000; i += 17 {
+		removed = append(removed, weak.Make(values.get(i)))
+		values.remove(new(owner), i)
 	}
-	return n.height
+	runtime.GC()
+	for i, pointer := range removed {
+		if pointer.Value() != nil {
+			t.Errorf("the value of %d is still in memory", 17*i)
+		}
+	}
+	runtime.KeepAlive(values)
 }

@@ -44,7 +44,7 @@ var (
 	// logReaders are in internal/base but know the log's file formats, so they count as storage.
 	logReaders = dirs("internal/base/absence", "internal/base/logscan",
 		"internal/base/remotelog")
-	base    = dirs("internal/base").without(logReaders)
+	base    = dirs("internal/base", "internal/jsontree").without(logReaders)
 	bottom  = union(base, dirs("obs", "codec/batch"))
 	storage = union(dirs("logstore", "internal/storage"), logReaders)
 

@@ -26,6 +26,8 @@ var libraries = map[string]group{
 	"github.com/VictoriaMetrics/metrics": dirs("obs"),
 	"github.com/grafana/pyroscope-go":    dirs("obs/profiling"),
 
+	"k8s.io/utils/third_party/forked/golang/btree": dirs("internal/registry/state"),
+
 	"k8s.io":                       dirs("internal/k8s"),
 	"sigs.k8s.io/yaml":             module.without(components, dirs("broker", "admin")),
 	"go.yaml.in/yaml":              dirs("kube/filestore"),
