@@ -125,7 +125,7 @@ func (a *Admin) writeTopics(r *codec.Request, timeoutMs int32, topics []*newTopi
 	var results []meta.WriteResult
 	ctx, cancel := a.storeContext(r, timeoutMs)
 	defer cancel()
-	a.callStore(func() { results = meta.CreateAll(ctx, a.Resources, objects) })
+	a.callStore(func() { results = a.Resources.CreateAll(ctx, objects) })
 	for i, result := range results {
 		topic := written[i]
 		created, ok := result.Object.(*meta.KafkaTopic)

@@ -264,7 +264,7 @@ func (a *Admin) deleteAll(ctx context.Context, r *codec.Request, deletions []*de
 		batch = append(batch, meta.Deletion{Kind: meta.KindTopic, Name: topic.Metadata.Name, UID: topic.Metadata.UID})
 		found, ids = append(found, d), append(ids, topic.Status.TopicID)
 	}
-	for i, err := range meta.DeleteAll(ctx, a.Resources, batch) {
+	for i, err := range a.Resources.DeleteAll(ctx, batch) {
 		done(found[i], ids[i], err)
 	}
 }

@@ -37,10 +37,7 @@ func refuseAlterReplicaLogDirs(r *codec.Request, errorCode int16, throttleMs int
 
 func (a *Admin) alterReplicaLogDirs(r *codec.Request) {
 	allowed := a.allowedCluster(r, auth.OperationAlter)
-	own := a.Config.LogDirs
-	if store, known := a.Logs.(volumes); known {
-		own = store.Dirs()
-	}
+	own := a.Logs.Dirs()
 	answerReplicaLogDirs(r, 0, func(dir, topic string, partition int32) int16 {
 		if !allowed {
 			return kerr.ClusterAuthorizationFailed.Code
@@ -58,16 +55,7 @@ func (a *Admin) alterReplicaLogDirs(r *codec.Request) {
 		if err := a.placement().checkLogDir(topicPartition{topic, partition}, log, target); err != nil {
 			return err.Code
 		}
-		moves, able := a.Logs.(interface {
-			MoveTo(topic string, partition int32, dir string) error
-		})
-		if !able {
-			if log.Dir() != target {
-				return kerr.InvalidRequest.Code
-			}
-			return 0
-		}
-		if err := moves.MoveTo(topic, partition, target); err != nil {
+		if err := a.Logs.MoveTo(topic, partition, target); err != nil {
 			a.Logger.Warn("cannot move a partition", "topic", topic, "partition", partition, "dir", target, "error", err)
 			return a.asFailure(err).code.Code
 		}

@@ -36,12 +36,6 @@ func (a *Admin) describeLogDirsAPI() codec.API {
 // logDirPartitionBytes is what a partition takes on its way into a response.
 const logDirPartitionBytes = 192
 
-// volumes is what a log store can tell about its directories.
-type volumes interface {
-	Dirs() []string
-	Usage(dir string) (totalBytes, usableBytes int64, err error)
-}
-
 func refuseDescribeLogDirs(r *codec.Request, errorCode int16, throttleMs int32) {
 	refuse(r, kmsg.NewPtrDescribeLogDirsRequest(), func(request *kmsg.DescribeLogDirsRequest, response *kmsg.DescribeLogDirsResponse) {
 		response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
@@ -74,23 +68,16 @@ func (a *Admin) describeLogDirs(r *codec.Request) {
 			}
 		}
 	}
-	store, known := a.Logs.(volumes)
-	dirs := a.Config.LogDirs
-	if known {
-		dirs = store.Dirs()
-	}
-	for _, dir := range dirs {
+	for _, dir := range a.Logs.Dirs() {
 		answer := kmsg.NewDescribeLogDirsResponseDir()
 		answer.Dir = a.configuredDir(dir)
 		answer.TotalBytes, answer.UsableBytes = -1, -1
-		if known {
-			total, usable, err := store.Usage(dir)
-			if err == nil {
-				answer.TotalBytes, answer.UsableBytes = total, usable
-			} else if !a.Config.Dev {
-				a.Logger.Warn("cannot determine the free space of a log directory", "dir", dir, "error", err)
-				answer.ErrorCode = kerr.KafkaStorageError.Code
-			}
+		total, usable, err := a.Logs.Usage(dir)
+		if err == nil {
+			answer.TotalBytes, answer.UsableBytes = total, usable
+		} else if !a.Config.Dev {
+			a.Logger.Warn("cannot determine the free space of a log directory", "dir", dir, "error", err)
+			answer.ErrorCode = kerr.KafkaStorageError.Code
 		}
 		answer.Topics = append(describedPartitions(byDir[dir], false), describedPartitions(arriving[dir], true)...)
 		response.Dirs = append(response.Dirs, answer)

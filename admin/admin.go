@@ -29,6 +29,9 @@ import (
 type Logs interface {
 	Get(topic string, partition int32) *logstore.Partition
 	All() []*logstore.Partition
+	Dirs() []string
+	Usage(dir string) (totalBytes, usableBytes int64, err error)
+	MoveTo(topic string, partition int32, dir string) error
 }
 
 // Options wires the room.

@@ -71,7 +71,7 @@ func fallbackUserResource(name string) string { return meta.UserResourceName(aut
 
 // removeUser deletes a user unless it was edited since it was read.
 func (a *Admin) removeUser(ctx context.Context, user *meta.KafkaUser) (*meta.KafkaUser, error) {
-	if err := meta.DeleteUnchanged(ctx, a.Resources, user); err != nil {
+	if err := a.Resources.DeleteUnchanged(ctx, user); err != nil {
 		return nil, err
 	}
 	// No version has this generation, so awaitUsers waits for the deletion itself.

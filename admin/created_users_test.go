@@ -94,7 +94,7 @@ type racingStore struct {
 
 func (s racingStore) DeleteUnchanged(ctx context.Context, object meta.Object) error {
 	s.race()
-	return meta.DeleteUnchanged(ctx, s.ResourceStore, object)
+	return s.ResourceStore.DeleteUnchanged(ctx, object)
 }
 
 func TestRemovalKeepsAConcurrentEdit(t *testing.T) {

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/base/bufpool"
+	"kaas/internal/testkit/storetest"
 	"kaas/kube"
 	"kaas/kube/filestore"
 	"kaas/logstore"
@@ -38,6 +40,7 @@ type harness struct {
 type fakeLogs struct {
 	mu   sync.Mutex
 	logs map[string]*logstore.Partition
+	dirs []string
 }
 
 func (l *fakeLogs) Get(topic string, partition int32) *logstore.Partition {
@@ -55,6 +58,12 @@ func (l *fakeLogs) All() []*logstore.Partition {
 	}
 	return all
 }
+
+func (l *fakeLogs) Dirs() []string { return l.dirs }
+
+func (*fakeLogs) Usage(string) (totalBytes, usableBytes int64, err error) { return -1, -1, nil }
+
+func (*fakeLogs) MoveTo(string, int32, string) error { return errors.ErrUnsupported }
 
 type harnessOptions struct {
 	authorizer auth.Authorizer
@@ -92,7 +101,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &harness{t: t, images: &meta.Images{}, logs: &fakeLogs{logs: map[string]*logstore.Partition{}}, apis: map[int16]codec.API{}, user: codec.AnonymousPrincipal}
+	h := &harness{t: t, images: &meta.Images{}, logs: &fakeLogs{logs: map[string]*logstore.Partition{}, dirs: cfg.LogDirs}, apis: map[int16]codec.API{}, user: codec.AnonymousPrincipal}
 	h.images.Store(meta.NewImage("c", cfg.NodeID, cfg.NodeID, []meta.BrokerInfo{{ID: cfg.NodeID}}, nil))
 	options := Options{Images: h.images, Config: cfg, Logs: h.logs, Logger: logger, Authorizer: o.authorizer, LogLevel: o.level, Policies: o.policies, RemoteStore: o.remote}
 	if o.dev {
@@ -180,7 +189,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 		options.Users = users
 	}
 	if o.wrap != nil {
-		options.Resources = o.wrap(h.store)
+		options.Resources = storetest.Plain(o.wrap(h.store))
 	}
 	h.admin = New(options)
 	t.Cleanup(func() {

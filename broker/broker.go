@@ -49,6 +49,8 @@ type Options struct {
 	// TopicCreator makes topics for auto-creation and the internal topics. Not used
 	// in dev mode.
 	TopicCreator meta.TopicCreator
+	// SchemaOwner may be nil.
+	SchemaOwner SchemaOwner
 	// Cluster is nil outside cluster mode.
 	Cluster *Cluster
 	// Trash keeps topics whose resources went away without a DeleteTopics request. nil opens the one of Store.
@@ -71,8 +73,6 @@ type Options struct {
 	Quotas *quota.Manager
 	// Throttled, when given, is told about every throttled reply, on any goroutine.
 	Throttled func(kind quota.Kind, throttle time.Duration)
-	// RequestMemoryBytes, if positive, is an upper limit for the share for responses.
-	RequestMemoryBytes int64
 	// Pool nil: every request of class pool is refused as if it were full.
 	Pool Pool
 	// DataPool runs those with codec.API.DataPlane. nil: Pool does.
@@ -138,9 +138,8 @@ type Broker struct {
 	// coordinators of groups and transactions; set by New.
 	coordinators *coordinators.Coordinators
 	// shares serves the consumers of share groups; set by New.
-	shares *sharefetch.Server
-	// schemaOwner is nil while the schema registry is off.
-	schemaOwner schemaOwner
+	shares      *sharefetch.Server
+	schemaOwner SchemaOwner
 	// reportingLag makes scrapes take turns, because each copies all committed offsets.
 	reportingLag sync.Mutex
 	// backlogs asks the leaders of partitions for ConsumerLag; set by New.
@@ -162,7 +161,7 @@ func New(o Options) (*Broker, error) {
 		Resources: o.Resources, Cluster: o.Cluster, Pool: o.Pool, DataPool: o.DataPool, Metrics: o.Metrics, Logger: o.Logger, Clock: o.Clock,
 	}
 	b.memory = *o.Memory
-	b.schemaOwner, _ = o.TopicCreator.(schemaOwner)
+	b.schemaOwner = o.SchemaOwner
 	b.certificateUser = o.CertificateUser
 	b.users = o.Users
 	b.authenticates = make(map[string]bool)
@@ -179,9 +178,6 @@ func New(o Options) (*Broker, error) {
 		b.Clock = time.Now
 	}
 	b.dispatch.answers = b.newAnswerBudget()
-	if o.RequestMemoryBytes > 0 {
-		b.dispatch.answers.LimitBytes = min(b.dispatch.answers.LimitBytes, o.RequestMemoryBytes)
-	}
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger
 	if o.Config.Dev {
 		b.Resources = nil

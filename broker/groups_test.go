@@ -383,7 +383,6 @@ func TestDeletedTopicTakesItsOffsets(t *testing.T) {
 // oneDeletedTopic is a resource store with a tombstone.
 type oneDeletedTopic struct {
 	meta.ResourceStore
-	meta.TopicHistory
 	id meta.UUID
 }
 

@@ -216,3 +216,5 @@ type noCreator struct{}
 func (noCreator) EnsureTopic(context.Context, string, int32, map[string]string) error {
 	return meta.ErrForbidden
 }
+
+func (*memoryResources) MissingBrokerConfigs() []meta.MissingBrokerConfig { return nil }

@@ -6,16 +6,16 @@ import (
 	"kaas/logstore"
 )
 
-// schemaOwner is an Options.TopicCreator that also writes the topic of the schema registry. Like a
-// coordinator, it is told on the observer's goroutine when the first partition comes and goes.
-type schemaOwner interface {
+// SchemaOwner writes the topic of the schema registry. Like a coordinator, it is told on the
+// observer's goroutine when the first partition comes and goes.
+type SchemaOwner interface {
 	SchemasAdded(*logstore.Partition)
 	// SchemasRemoved returns when nothing more is appended.
 	SchemasRemoved()
 }
 
 // schemaOwnerOf returns nil for any other partition.
-func (b *Broker) schemaOwnerOf(p *served.Partition) schemaOwner {
+func (b *Broker) schemaOwnerOf(p *served.Partition) SchemaOwner {
 	if p.TopicName != schematopic.Name || p.Index != 0 {
 		return nil
 	}

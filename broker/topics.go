@@ -65,8 +65,8 @@ func (e topicEvents) TopicDestroyed(id meta.UUID) { e.broker.coordinators.TopicD
 
 func (e topicEvents) TopicsLoaded() {
 	e.broker.coordinators.TopicsLoaded()
-	if history, ok := e.broker.Resources.(meta.TopicHistory); ok {
-		e.broker.coordinators.DropDeletedTopics(history.TopicDeleted)
+	if resources := e.broker.Resources; resources != nil {
+		e.broker.coordinators.DropDeletedTopics(resources.TopicDeleted)
 	}
 }
 

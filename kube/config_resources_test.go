@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"kaas/internal/testkit/storetest"
 	"kaas/meta"
 )
 
@@ -54,7 +55,7 @@ func TestRefusedEditBeforeTheStatus(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			s := &editBefore{ResourceStore: openStore(t, t.TempDir()), patch: patch, t: t}
-			load, stop := test.start(t, s)
+			load, stop := test.start(t, storetest.Plain(s))
 			created, err := s.Create(t.Context(), test.object)
 			if err != nil {
 				t.Fatal(err)

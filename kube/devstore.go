@@ -3,13 +3,14 @@ package kube
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"kaas/meta"
 )
 
 // DevStore is the resource store of dev mode: it holds nothing and refuses
 // every write with meta.ErrDevMode.
-type DevStore struct{}
+type DevStore struct{ meta.NoHistory }
 
 var _ meta.ResourceStore = DevStore{}
 
@@ -43,6 +44,32 @@ func (DevStore) Patch(context.Context, meta.Kind, string, []byte) (meta.Object, 
 
 // Delete is refused.
 func (DevStore) Delete(context.Context, meta.Kind, string, string) error { return meta.ErrDevMode }
+
+// CreateAll is refused.
+func (s DevStore) CreateAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
+	return meta.WriteEach(ctx, objects, s.Create)
+}
+
+// UpdateStatusAll is refused.
+func (s DevStore) UpdateStatusAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
+	return meta.WriteEach(ctx, objects, s.UpdateStatus)
+}
+
+// DeleteAll is refused.
+func (DevStore) DeleteAll(_ context.Context, deletions []meta.Deletion) []error {
+	return slices.Repeat([]error{meta.ErrDevMode}, len(deletions))
+}
+
+// DeleteUnchanged is refused.
+func (DevStore) DeleteUnchanged(context.Context, meta.Object) error { return meta.ErrDevMode }
+
+// UpdateWithStatus is refused.
+func (DevStore) UpdateWithStatus(context.Context, meta.Object) (meta.Object, error) {
+	return nil, meta.ErrDevMode
+}
+
+// SetTopicAdmitter ignores the admitter, since no topic is created.
+func (DevStore) SetTopicAdmitter(meta.TopicAdmitter) {}
 
 // Watch is synced at once and never sends a change.
 func (DevStore) Watch(ctx context.Context, _ meta.Kind, revision string) (<-chan meta.Event, error) {

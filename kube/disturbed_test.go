@@ -14,6 +14,7 @@ import (
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
 	"kaas/internal/security/keyrecord"
+	"kaas/internal/testkit/storetest"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/kube/filestore"
@@ -178,7 +179,7 @@ func (script *disturbedScript) run(t *testing.T, at int, disturbance string) (st
 				}
 			})
 		}
-		load, stop := script.start(t, store)
+		load, stop := script.start(t, storetest.Plain(store))
 		for done < len(script.steps) {
 			done++
 			script.steps[done-1](users)

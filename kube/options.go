@@ -28,7 +28,7 @@ type ReconcilerOptions struct {
 	// overrides in force, which are nil for a new topic. It may be nil.
 	ValidateChange func(topic string, inForce, next map[string]string) error
 	// ExistingTopicID tells the id of data that lies on disk for a Kafka topic
-	// name. It is asked at the first pass only, for topics whose status has
+	// name. It is asked for topics whose status has
 	// lost its id, so that an id is never rotated under data. If it is nil, the
 	// annotation meta.TopicIDAnnotation gives topics the ids of their data.
 	ExistingTopicID func(topic string) (meta.UUID, bool)

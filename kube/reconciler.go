@@ -81,17 +81,13 @@ func StartReconciler(ctx context.Context, o ReconcilerOptions) (*Reconciler, err
 	if err := r.loop.Start(ctx); err != nil {
 		return nil, fmt.Errorf("reconciler: %w", err)
 	}
-	if store, ok := o.Store.(meta.AdmittingStore); ok {
-		store.SetTopicAdmitter(r)
-	}
+	o.Store.SetTopicAdmitter(r)
 	return r, nil
 }
 
 // Close stops the reconciler and waits for it.
 func (r *Reconciler) Close() {
-	if store, ok := r.options.Store.(meta.AdmittingStore); ok {
-		store.SetTopicAdmitter(nil)
-	}
+	r.options.Store.SetTopicAdmitter(nil)
 	r.loop.Stop()
 }
 
@@ -330,7 +326,7 @@ func (r *Reconciler) flush(ctx context.Context) {
 	for i := range pending {
 		objects[i] = pending[i].next
 	}
-	for i, result := range meta.UpdateStatusAll(ctx, r.options.Store, objects) {
+	for i, result := range r.options.Store.UpdateStatusAll(ctx, objects) {
 		if result.Err != nil {
 			r.note(meta.Event{Type: meta.Modified, Object: pending[i].topic})
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/testkit/storetest"
 	"kaas/kube"
 	"kaas/meta"
 )
@@ -253,7 +254,7 @@ func TestOneWatchIsEnough(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, t.TempDir())
 	store := &watchedStore{ResourceStore: s}
-	startReconciler(t, store, nil)
+	startReconciler(t, storetest.Plain(store), nil)
 	for i := range 20 {
 		name := fmt.Sprint("t", i)
 		if _, err := s.Create(t.Context(), meta.NewKafkaTopic(name)); err != nil {

@@ -163,13 +163,11 @@ func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatu
 // mint makes the id of a new topic. When data of that name lies on disk, its id is
 // taken: the resource's file was written anew by someone while no broker ran, or it
 // could not be read at the start and is whole only now. Not when the topic was
-// deleted and its data is about to go; a store that can't tell is asked at the start
-// only, when nothing is.
+// deleted and its data is about to go.
 func (r *Reconciler) mint(name string) meta.UUID {
-	history, tells := r.options.Store.(meta.TopicHistory)
-	if (r.firstPass || tells) && r.options.ExistingTopicID != nil {
+	if r.options.ExistingTopicID != nil {
 		id, ok := r.options.ExistingTopicID(name)
-		if ok && !id.IsZero() && len(r.byID[id]) == 0 && !(tells && history.TopicDeleted(id)) && !r.removed(id) {
+		if ok && !id.IsZero() && len(r.byID[id]) == 0 && !r.options.Store.TopicDeleted(id) && !r.removed(id) {
 			r.logger.Info("a topic without an id in its status adopts the id of its data", "topic", name, "topicId", id.String())
 			return id
 		}
@@ -181,8 +179,7 @@ func (r *Reconciler) mint(name string) meta.UUID {
 
 // removed reports whether the topic's manifest went away. The store decides who gets its data.
 func (r *Reconciler) removed(id meta.UUID) bool {
-	history, ok := r.options.Store.(meta.RemovalHistory)
-	return ok && history.TopicRemoved(id)
+	return r.options.Store.TopicRemoved(id)
 }
 
 func (r *Reconciler) accepted(id meta.UUID, from int32) {

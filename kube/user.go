@@ -232,7 +232,7 @@ func (r *UserReconciler) sweep(ctx context.Context, event meta.Event) {
 // the name next must not get the password, too. Not while a file can't be read, since
 // that may hold the user.
 func (r *UserReconciler) sweepOrphans(ctx context.Context) {
-	if history, ok := r.options.Store.(meta.TopicHistory); ok && history.Unreadable() > 0 {
+	if r.options.Store.Unreadable() > 0 {
 		return
 	}
 	for name, secret := range r.secrets {

@@ -69,27 +69,24 @@ type ResourceStore interface {
 	// the caller lists and watches anew. An empty revision sends the present
 	// objects as Added first and then one Synced.
 	Watch(ctx context.Context, kind Kind, revision string) (<-chan Event, error)
-}
 
-// TopicHistory is a ResourceStore that can say what a list does not show: before
-// data without a resource is put away, it is asked whether the lists are complete,
-// and whether the topic was deleted.
-type TopicHistory interface {
-	// Unreadable is how many files of resources can't be read at present: any of them
-	// may hold a topic that no list shows.
-	Unreadable() int
-	// TopicDeleted says that the topic with this id was deleted. It knows the latest
-	// deletions, over restarts, too; false says nothing.
-	TopicDeleted(id UUID) bool
-}
-
-// BatchWriter is a ResourceStore for which many writes at once are cheaper than one
-// after the other: files share their syncs. The results stand in the order of the
-// arguments; each write succeeds or fails for itself.
-type BatchWriter interface {
+	// CreateAll, UpdateStatusAll and DeleteAll are cheaper than one write after the other: files
+	// share their syncs, and requests to an API server overlap. The results are in the order of the
+	// arguments, and each write succeeds or fails alone.
 	CreateAll(ctx context.Context, objects []Object) []WriteResult
 	UpdateStatusAll(ctx context.Context, objects []Object) []WriteResult
 	DeleteAll(ctx context.Context, deletions []Deletion) []error
+	// DeleteUnchanged deletes the object if its uid and resourceVersion are the current ones, and
+	// returns ErrConflict otherwise.
+	DeleteUnchanged(ctx context.Context, object Object) error
+	// UpdateWithStatus is Update and UpdateStatus as one write. Kubernetes has no such write, so its
+	// store returns ErrForbidden.
+	UpdateWithStatus(ctx context.Context, object Object) (Object, error)
+	// SetTopicAdmitter offers an admitter, or withdraws it if nil. A store that asks it may return
+	// created topics with a status. It may be called while the store is in use.
+	SetTopicAdmitter(admitter TopicAdmitter)
+
+	History
 }
 
 // TopicAdmitter decides the status of topics before they are stored, so that a
@@ -104,13 +101,6 @@ type TopicAdmitter interface {
 	Withdraw(topics []*KafkaTopic)
 }
 
-// AdmittingStore is a ResourceStore that asks a TopicAdmitter. What it creates may
-// have a status then.
-type AdmittingStore interface {
-	// SetTopicAdmitter may be called while the store is in use; nil ends it.
-	SetTopicAdmitter(admitter TopicAdmitter)
-}
-
 // WriteResult is what a single write would have returned.
 type WriteResult struct {
 	Object Object
@@ -123,35 +113,8 @@ type Deletion struct {
 	Name, UID string
 }
 
-// CreateAll creates through the store's BatchWriter, or one by one.
-func CreateAll(ctx context.Context, store ResourceStore, objects []Object) []WriteResult {
-	if batch, ok := store.(BatchWriter); ok {
-		return batch.CreateAll(ctx, objects)
-	}
-	return oneByOne(ctx, objects, store.Create)
-}
-
-// UpdateStatusAll updates through the store's BatchWriter, or one by one.
-func UpdateStatusAll(ctx context.Context, store ResourceStore, objects []Object) []WriteResult {
-	if batch, ok := store.(BatchWriter); ok {
-		return batch.UpdateStatusAll(ctx, objects)
-	}
-	return oneByOne(ctx, objects, store.UpdateStatus)
-}
-
-// DeleteAll deletes through the store's BatchWriter, or one by one.
-func DeleteAll(ctx context.Context, store ResourceStore, deletions []Deletion) []error {
-	if batch, ok := store.(BatchWriter); ok {
-		return batch.DeleteAll(ctx, deletions)
-	}
-	errs := make([]error, len(deletions))
-	for i, d := range deletions {
-		errs[i] = store.Delete(ctx, d.Kind, d.Name, d.UID)
-	}
-	return errs
-}
-
-func oneByOne(ctx context.Context, objects []Object, write func(context.Context, Object) (Object, error)) []WriteResult {
+// WriteEach writes a batch one object after the other, for a store that has no cheaper way.
+func WriteEach(ctx context.Context, objects []Object, write func(context.Context, Object) (Object, error)) []WriteResult {
 	results := make([]WriteResult, len(objects))
 	for i, object := range objects {
 		results[i].Object, results[i].Err = write(ctx, object)

@@ -14,14 +14,32 @@ type CommittedOffset struct {
 	ShareState string
 }
 
-// RemovalHistory is a ResourceStore that knows which resources went away without a call of Delete, for
-// example because their files were removed. TopicHistory.TopicDeleted is false for such topics.
-type RemovalHistory interface {
-	// TopicRemoved reports whether the resource of this topic id went away and has not come back.
+// History is what a ResourceStore knows beyond its lists. Before data without a resource is put
+// away, the store is asked whether the lists are complete, and how the resource went.
+type History interface {
+	// Unreadable is how many files of resources cannot be read or wait for memory. Any of them may
+	// hold a resource that no list shows.
+	Unreadable() int
+	// UnreadablePaths returns the files that could not be read, sorted.
+	UnreadablePaths() []string
+	// TopicDeleted reports whether a request deleted the topic. The store remembers the latest
+	// deletions, also over restarts, so false proves nothing.
+	TopicDeleted(id UUID) bool
+	// TopicRemoved reports whether the topic's resource went away without a call of Delete, for
+	// example with its file, and has not come back.
 	TopicRemoved(id UUID) bool
 	// MissingBrokerConfigs returns the broker configurations that the store knows to be lacking.
 	MissingBrokerConfigs() []MissingBrokerConfig
 }
+
+// NoHistory is the History of a store that has no files and remembers nothing.
+type NoHistory struct{}
+
+func (NoHistory) Unreadable() int                             { return 0 }
+func (NoHistory) UnreadablePaths() []string                   { return nil }
+func (NoHistory) TopicDeleted(UUID) bool                      { return false }
+func (NoHistory) TopicRemoved(UUID) bool                      { return false }
+func (NoHistory) MissingBrokerConfigs() []MissingBrokerConfig { return nil }
 
 // MissingBrokerConfig is a KafkaBrokerConfig whose file was removed, or cannot be read and never was.
 type MissingBrokerConfig struct {

@@ -10,11 +10,7 @@ import (
 
 // FinishDeletions removes, at the start, the data of topics whose deletion a crash
 // cut short. The resources know that; without that word data is never removed.
-func FinishDeletions(store *logstore.Store, resources meta.ResourceStore, objects []meta.Object, logger *slog.Logger) {
-	history, ok := resources.(meta.TopicHistory)
-	if !ok {
-		return
-	}
+func FinishDeletions(store *logstore.Store, history meta.History, objects []meta.Object, logger *slog.Logger) {
 	lives := make(map[meta.UUID]bool, len(objects))
 	for _, object := range objects {
 		if topic, ok := object.(*meta.KafkaTopic); ok {
@@ -38,17 +34,11 @@ func FinishDeletions(store *logstore.Store, resources meta.ResourceStore, object
 // whose topic has no resource are renamed and kept. When there is not a single
 // topic resource but there are partitions, the resources are missing rather than
 // the topics deleted, so nothing is touched and unclaimed is how many there are.
-func SetAside(store *logstore.Store, resources meta.ResourceStore, objects []meta.Object, logger *slog.Logger) (unclaimed int) {
-	return SetAsideExcept(store, resources, objects, logger, func(*logstore.Partition) bool { return false })
-}
-
-// SetAsideExcept is SetAside that leaves the partitions in place for which stays is true.
-func SetAsideExcept(store *logstore.Store, resources meta.ResourceStore, objects []meta.Object, logger *slog.Logger, stays func(*logstore.Partition) bool) (unclaimed int) {
-	if history, ok := resources.(meta.TopicHistory); ok {
-		if n := history.Unreadable(); n > 0 {
-			logger.Warn("directories without a topic are not set aside, because resource files that are unreadable or wait for memory may hold their topics", "files", n)
-			return 0
-		}
+// The partitions for which stays is true are left in place.
+func SetAside(store *logstore.Store, history meta.History, objects []meta.Object, logger *slog.Logger, stays func(*logstore.Partition) bool) (unclaimed int) {
+	if n := history.Unreadable(); n > 0 {
+		logger.Warn("directories without a topic are not set aside, because resource files that are unreadable or wait for memory may hold their topics", "files", n)
+		return 0
 	}
 	if len(objects) == 0 {
 		n := len(slices.DeleteFunc(slices.Clone(store.All()), stays))

@@ -8,7 +8,6 @@ import (
 	"kaas/admin"
 	"kaas/broker"
 	"kaas/codec"
-	"kaas/logstore"
 	"kaas/meta"
 	"kaas/policy"
 )
@@ -73,24 +72,23 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 	poolMetrics(s.registry, "admin", int(s.config.AdminWorkers), s.admin.Pool())
 	poolMetrics(s.registry, "data", dataPoolWorkers, dataPool)
 	metrics := newRequestMetrics(s.registry)
-	topicCreator, err := s.openSchemaLog(s.admin.TopicCreator())
+	schemaOwner, err := s.openSchemaLog()
 	if err != nil {
 		return err
 	}
 	s.broker, err = broker.New(broker.Options{
 		Config: s.config, Logger: s.logger, Metrics: timedProduce{metrics, &s.console.produceLatency}, Cluster: s.brokerCluster(),
 		Store: s.store, Images: s.images, Pool: s.admin.Pool(), DataPool: dataPool, Memory: &s.memory,
-		Resources: s.resources, TopicCreator: topicCreator, Trash: s.trash, VetRemoval: s.vetRemoval,
+		Resources: s.resources, TopicCreator: s.admin.TopicCreator(), Trash: s.trash, VetRemoval: s.vetRemoval,
 		MirroredChanged: s.mirror.Wake,
+		SchemaOwner:     schemaOwner,
 		Users:           s.users,
 		Authorizer:      authorizer, Sasl: s.saslMechanisms(), CertificateUser: s.tlsPrincipal, Quotas: s.quotas, Throttled: newThrottleMetrics(s.registry),
 	})
 	if err != nil {
 		return err
 	}
-	if target, ok := any(s.broker).(logstore.Listener); ok {
-		s.listener.target.Store(&target)
-	}
+	s.listener.target.Store(s.broker)
 	s.broker.RegisterMetrics(s.registry)
 	s.health.Probe("topics", s.unclaimed)
 	s.onStop("the broker", func(context.Context) error { s.broker.Close(); return nil })

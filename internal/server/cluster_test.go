@@ -23,6 +23,7 @@ import (
 	"kaas/internal/k8s/brokerapi"
 	"kaas/internal/k8s/kubeclient"
 	"kaas/internal/service/trash"
+	"kaas/internal/testkit/storetest"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/filestore"
 	"kaas/meta"
@@ -108,7 +109,7 @@ func (f *fakeCluster) newBroker(overrides ...string) *Server {
 	testutil.Must(f.t, err)
 	api := brokerapi.API{Client: f.client, Config: cfg, Logger: obs.Discard()}
 	s := New(Options{Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar), Kubernetes: api})
-	s.mode.(*clusterMode).testStore, s.testLeases = brokerConnection{f.api, &f.away}, soleLeases{}
+	s.mode.(*clusterMode).testStore, s.testLeases = storetest.Plain(brokerConnection{f.api, &f.away}), soleLeases{}
 	return s
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/storetest"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -198,7 +199,7 @@ func startWithHangingStore(t *testing.T) (*Server, *hangingResources, string) {
 	s := newServer(cfg)
 	s.wrapResources = func(inner meta.ResourceStore) meta.ResourceStore {
 		store.ResourceStore = inner
-		return store
+		return storetest.Plain(store)
 	}
 	if err := s.Start(t.Context()); err != nil {
 		t.Fatal(err)

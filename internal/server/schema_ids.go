@@ -11,7 +11,6 @@ import (
 	"kaas/internal/base/uncached"
 	"kaas/internal/registry/schemalog"
 	"kaas/logstore"
-	"kaas/meta"
 )
 
 const idsNotSaved = "the highest ids of _schemas are not saved; do not delete that topic"
@@ -74,7 +73,6 @@ func (s *Server) dirsWithSchemas(volume uncached.Volume) (dirs []string, err err
 // schemaIDSaver takes the place of schemaOwner while the registry is off. Another registry or a mirror
 // may write the topic then, so its ids are saved whenever it stops being served here.
 type schemaIDSaver struct {
-	meta.TopicCreator
 	ids    *schemaids.Dir
 	logger *slog.Logger
 	log    *logstore.Partition // belongs to the observer's goroutine

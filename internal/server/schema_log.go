@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"kaas/broker"
 	"kaas/internal/base/absence"
 	"kaas/internal/base/restorenote"
 	"kaas/internal/base/schematopic"
@@ -17,15 +18,15 @@ import (
 	"kaas/meta"
 )
 
-// openSchemaLog sets s.schemaLog if the registry is on. The broker takes the result in place of
-// creator, and tells the log through it when the partition comes and goes.
-func (s *Server) openSchemaLog(creator meta.TopicCreator) (meta.TopicCreator, error) {
+// openSchemaLog sets s.schemaLog if the registry is on. The broker tells the result when the
+// partition comes and goes.
+func (s *Server) openSchemaLog() (broker.SchemaOwner, error) {
 	ids, err := s.openSchemaIDs()
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the highest schema ids: %w", err)
 	}
 	if !s.servesSchemas() {
-		return &schemaIDSaver{TopicCreator: creator, ids: ids, logger: s.logger}, nil
+		return &schemaIDSaver{ids: ids, logger: s.logger}, nil
 	}
 	restored, err := s.volumeRestore()
 	if err != nil {
@@ -39,7 +40,7 @@ func (s *Server) openSchemaLog(creator meta.TopicCreator) (meta.TopicCreator, er
 		o.Cluster = &schemalog.Cluster{Peers: i.peers, Leader: i.schemaLeader, ConfirmFence: s.store.ConfirmFence}
 	}
 	s.schemaLog = schemalog.New(o)
-	return schemaOwner{creator, s.schemaLog}, nil
+	return schemaOwner{s.schemaLog}, nil
 }
 
 // homeVolume returns the home directory, or the root of a cluster's home volume.
@@ -74,9 +75,8 @@ func explainRestoreNote(err error) error {
 	return fmt.Errorf("the schema registry cannot tell whether it must skip ids: %w", err)
 }
 
-// schemaOwner implements the broker's interface of that name.
+// schemaOwner implements broker.SchemaOwner.
 type schemaOwner struct {
-	meta.TopicCreator
 	log *schemalog.Log
 }
 

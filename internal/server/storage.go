@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"kaas/broker"
 	"kaas/codec/batch"
 	"kaas/internal/base/footprint"
 	"kaas/internal/base/vfs"
@@ -108,19 +109,19 @@ func storageFaults(store *logstore.Store) string {
 // append, and cleared before the broker's parts are gone; events that find
 // none are dropped, because nobody waits yet or any more.
 type storeListener struct {
-	target atomic.Pointer[logstore.Listener]
+	target atomic.Pointer[broker.Broker]
 }
 
 // Advanced implements logstore.Listener.
 func (l *storeListener) Advanced(p *logstore.Partition) {
 	if target := l.target.Load(); target != nil {
-		(*target).Advanced(p)
+		target.Advanced(p)
 	}
 }
 
 // Failed implements logstore.Listener.
 func (l *storeListener) Failed(p *logstore.Partition, err error) {
 	if target := l.target.Load(); target != nil {
-		(*target).Failed(p, err)
+		target.Failed(p, err)
 	}
 }

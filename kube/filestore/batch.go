@@ -119,7 +119,7 @@ func (s *Store) one(ctx context.Context, write *fileWrite) (meta.Object, error) 
 	return write.result, write.err
 }
 
-// UpdateStatusAll implements meta.BatchWriter.
+// UpdateStatusAll implements meta.ResourceStore.
 func (s *Store) UpdateStatusAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
 	return s.all(ctx, objects, s.statusUpdate)
 }
@@ -141,7 +141,7 @@ func (s *Store) all(ctx context.Context, objects []meta.Object, writeOf func(met
 	return results
 }
 
-// DeleteAll implements meta.BatchWriter.
+// DeleteAll implements meta.ResourceStore.
 func (s *Store) DeleteAll(ctx context.Context, deletions []meta.Deletion) []error {
 	writes := make([]*fileWrite, len(deletions))
 	for i, d := range deletions {

@@ -8,9 +8,7 @@ import (
 	"kaas/meta"
 )
 
-var _ meta.ConditionalDeleter = (*Store)(nil)
-
-// DeleteUnchanged implements meta.ConditionalDeleter.
+// DeleteUnchanged implements meta.ResourceStore.
 func (s *Store) DeleteUnchanged(ctx context.Context, object meta.Object) error {
 	write := s.deletion(keyOf(object), object.Meta().UID)
 	write.version = object.Meta().ResourceVersion

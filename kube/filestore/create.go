@@ -22,7 +22,7 @@ import (
 // resource claims the topic's name or one that collides with it, and none has its
 // id; else the resource is stored without a status, for the reconciler to judge.
 
-// CreateAll implements meta.BatchWriter.
+// CreateAll implements meta.ResourceStore.
 func (s *Store) CreateAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
 	created := make([]meta.Object, len(objects))
 	for i, object := range objects {
@@ -58,7 +58,7 @@ func (s *Store) creationTime() time.Time {
 	}
 }
 
-// SetTopicAdmitter implements meta.AdmittingStore.
+// SetTopicAdmitter implements meta.ResourceStore.
 func (s *Store) SetTopicAdmitter(admitter meta.TopicAdmitter) {
 	if admitter == nil {
 		s.admitter.Store(nil)

@@ -338,7 +338,7 @@ func TestEditInTheMiddleOfAWrite(t *testing.T) {
 func TestReconcilerTriesAgain(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, t.TempDir())
-	startReconciler(t, &refusingStore{ResourceStore: s, left: 2}, nil)
+	startReconciler(t, storetest.Plain(&refusingStore{ResourceStore: s, left: 2}), nil)
 	if _, err := s.Create(t.Context(), meta.NewKafkaTopic("a")); err != nil {
 		t.Fatal(err)
 	}

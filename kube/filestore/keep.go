@@ -330,7 +330,7 @@ func (s *Store) putBackLostInternals(now time.Time) {
 	s.settle(now)
 }
 
-// Unreadable implements meta.TopicHistory.
+// Unreadable implements meta.History.
 func (s *Store) Unreadable() int {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
@@ -343,5 +343,5 @@ func (s *Store) Unreadable() int {
 	return count
 }
 
-// TopicDeleted implements meta.TopicHistory.
+// TopicDeleted implements meta.History.
 func (s *Store) TopicDeleted(id meta.UUID) bool { return s.departureOf(id) == deletedByRequest }

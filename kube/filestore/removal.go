@@ -25,8 +25,6 @@ const (
 	fileRemoved
 )
 
-var _ meta.RemovalHistory = (*Store)(nil)
-
 // departure reads the line of a topic that has gone.
 func (e *journalEntry) departure() (meta.UUID, departure) {
 	if !e.TopicID.IsZero() {
@@ -101,7 +99,7 @@ func (s *Store) isRetired(topic *meta.KafkaTopic) bool {
 	return nameTaken || !s.restorable(topic.ClaimedName(), topic.Status.TopicID)
 }
 
-// TopicRemoved implements meta.RemovalHistory.
+// TopicRemoved implements meta.History.
 func (s *Store) TopicRemoved(id meta.UUID) bool { return s.departureOf(id) == fileRemoved }
 
 func (s *Store) departureOf(id meta.UUID) departure {
@@ -169,7 +167,7 @@ func (s *Store) keepProtected(now time.Time) {
 	}
 }
 
-// MissingBrokerConfigs implements meta.RemovalHistory.
+// MissingBrokerConfigs implements meta.History.
 func (s *Store) MissingBrokerConfigs() (missing []meta.MissingBrokerConfig) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()

@@ -149,10 +149,7 @@ type Store struct {
 	notifier *notifier
 }
 
-var (
-	_ meta.ResourceStore = (*Store)(nil)
-	_ meta.TopicHistory  = (*Store)(nil)
-)
+var _ meta.ResourceStore = (*Store)(nil)
 
 // resourceFile is what the last look at a file found.
 type resourceFile struct {

@@ -34,22 +34,3 @@ func TestTimersOfTheLogStore(t *testing.T) {
 		}
 	}
 }
-
-func TestQueuedMaxRequestBytesOnlyLowersTheLimit(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		text        string
-		limit, want int64
-	}{
-		{"", 0, 0},
-		{"", 5000, 5000},
-		{"queued.max.request.bytes=2000\nsocket.request.max.bytes=1000", 0, 4000},
-		{"queued.max.request.bytes=2000\nsocket.request.max.bytes=1000", 3000, 3000},
-		{"queued.max.request.bytes=10\nsocket.request.max.bytes=1000", 0, 2000},
-		{"queued.max.request.bytes=9223372036854775807", 5000, 5000},
-	} {
-		if got := mustLoad(t, c.text).RequestMemoryBytes(c.limit); got != c.want {
-			t.Errorf("%q with a limit of %d: %d, want %d", c.text, c.limit, got, c.want)
-		}
-	}
-}

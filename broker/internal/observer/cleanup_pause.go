@@ -30,8 +30,7 @@ func (o *Observer) updateCleanupPause(ctx context.Context) {
 
 // whyDefaultsAreUnknown returns "" if the defaults are known.
 func (o *Observer) whyDefaultsAreUnknown(ctx context.Context) string {
-	history, ok := o.Resources.(meta.RemovalHistory)
-	if !ok {
+	if o.Resources == nil {
 		return ""
 	}
 	objects, _, err := o.Resources.List(ctx, meta.KindBrokerConfig)
@@ -56,7 +55,7 @@ func (o *Observer) whyDefaultsAreUnknown(ctx context.Context) string {
 		}
 	}
 	const remedy = "put it back (with an empty spec.config for the defaults)"
-	for _, missing := range history.MissingBrokerConfigs() {
+	for _, missing := range o.Resources.MissingBrokerConfigs() {
 		if missing.Since.IsZero() {
 			return fmt.Sprintf("%s cannot be read and may hold a KafkaBrokerConfig; fix or remove it",
 				missing.Source)

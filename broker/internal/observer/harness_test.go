@@ -242,3 +242,5 @@ func readyTopic(name string, id byte, partitions int32, overrides map[string]any
 	}
 	return topic
 }
+
+func (*memoryResources) MissingBrokerConfigs() []meta.MissingBrokerConfig { return nil }

@@ -31,8 +31,7 @@ func (s *standalone) trashItems() iter.Seq[trash.Item] { return s.bin.Items() }
 // deleted reports whether the resource store knows that a request deleted the topic. Without a store
 // there is no other way for a topic to go.
 func (s *standalone) deleted(id meta.UUID) bool {
-	history, ok := s.Resources.(meta.TopicHistory)
-	return s.Resources == nil || ok && history.TopicDeleted(id)
+	return s.Resources == nil || s.Resources.TopicDeleted(id)
 }
 
 // dropPredecessor recognizes kaas trash restore --replace.

@@ -20,7 +20,7 @@ func (s *standalone) afterFirstList(ctx context.Context, objects []meta.Object) 
 	for _, log := range s.Store.All() {
 		sizes[log] = log.SizeBytes()
 	}
-	leftover.SetAsideExcept(s.Store, s.Resources, objects, s.Logger, func(log *logstore.Partition) bool {
+	leftover.SetAside(s.Store, s.Resources, objects, s.Logger, func(log *logstore.Partition) bool {
 		return inTrash(log) || meta.IsInternalTopicName(log.Topic()) && !isServed(log)
 	})
 	s.listSetAside(sizes)

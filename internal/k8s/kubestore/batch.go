@@ -14,17 +14,17 @@ import (
 // of etcd's syncs and stays within the seats that the API server gives a service account.
 const kubernetesParallelWrites = 16
 
-// CreateAll implements meta.BatchWriter.
+// CreateAll implements meta.ResourceStore.
 func (s *Store) CreateAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
 	return writeAll(ctx, objects, s.Create)
 }
 
-// UpdateStatusAll implements meta.BatchWriter.
+// UpdateStatusAll implements meta.ResourceStore.
 func (s *Store) UpdateStatusAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
 	return writeAll(ctx, objects, s.UpdateStatus)
 }
 
-// DeleteAll implements meta.BatchWriter.
+// DeleteAll implements meta.ResourceStore.
 func (s *Store) DeleteAll(ctx context.Context, deletions []meta.Deletion) []error {
 	return inParallel(len(deletions), func(i int) error {
 		return s.Delete(ctx, deletions[i].Kind, deletions[i].Name, deletions[i].UID)

@@ -13,6 +13,7 @@ import (
 	"kaas/auth"
 	"kaas/internal/k8s/prefixes"
 	"kaas/internal/registry/manifests"
+	"kaas/internal/testkit/storetest"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/meta"
@@ -135,7 +136,7 @@ func effects(t *testing.T, entries string, m manifestsOf) map[string]string {
 			}
 		}
 	}
-	reconciler, err := kube.StartReconciler(t.Context(), kube.ReconcilerOptions{Store: store, Logger: obs.Discard()})
+	reconciler, err := kube.StartReconciler(t.Context(), kube.ReconcilerOptions{Store: storetest.Plain(store), Logger: obs.Discard()})
 	testutil.Must(t, err)
 	reconciler.Close()
 	users, err := auth.StartDirectory(t.Context(), auth.DirectoryOptions{Store: store, Logger: obs.Discard(), IndexResources: true})

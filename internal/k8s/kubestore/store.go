@@ -24,8 +24,10 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Store implements meta.ResourceStore and meta.BatchWriter.
+// Store implements meta.ResourceStore.
 type Store struct {
+	meta.NoHistory // a broker's cache keeps the history
+
 	api    rest.Interface
 	config *config.Broker
 	logger *slog.Logger
@@ -44,7 +46,6 @@ type Store struct {
 
 var (
 	_ meta.ResourceStore = (*Store)(nil)
-	_ meta.BatchWriter   = (*Store)(nil)
 
 	errClosed = fmt.Errorf("%w: it is closed", meta.ErrUnavailable)
 )

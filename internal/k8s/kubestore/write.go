@@ -266,7 +266,7 @@ func (s *Store) Delete(ctx context.Context, kind meta.Kind, name, uid string) er
 	return s.deleteIf(ctx, kind, name, uid, "")
 }
 
-// DeleteUnchanged implements meta.ConditionalDeleter.
+// DeleteUnchanged implements meta.ResourceStore.
 func (s *Store) DeleteUnchanged(ctx context.Context, object meta.Object) error {
 	metadata := object.Meta()
 	return s.deleteIf(ctx, object.ResourceKind(), metadata.Name, metadata.UID, metadata.ResourceVersion)
@@ -296,3 +296,12 @@ func (s *Store) deleteIf(ctx context.Context, kind meta.Kind, name, uid, version
 		return err
 	})
 }
+
+// UpdateWithStatus is refused, because the API server takes a status only through its subresource.
+func (*Store) UpdateWithStatus(_ context.Context, object meta.Object) (meta.Object, error) {
+	return nil, fmt.Errorf("%w: Kubernetes cannot replace spec and status in one write; remove %s %s first",
+		meta.ErrForbidden, object.ResourceKind(), object.Meta().Name)
+}
+
+// SetTopicAdmitter ignores the admitter, because the API server drops the status of a new object.
+func (*Store) SetTopicAdmitter(meta.TopicAdmitter) {}

@@ -55,7 +55,7 @@ func writePlacement(ctx context.Context, store meta.ResourceStore, report topicV
 			changed = append(changed, topic)
 		}
 	}
-	for _, result := range meta.UpdateStatusAll(ctx, store, changed) {
+	for _, result := range store.UpdateStatusAll(ctx, changed) {
 		if err == nil {
 			err = result.Err
 		}

@@ -15,6 +15,7 @@ import (
 
 	"kaas/internal/base/limits"
 	"kaas/internal/base/vfs"
+	"kaas/internal/testkit/storetest"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/obs"
@@ -119,7 +120,7 @@ func (f *fixture) openOptions() Options {
 		return nil
 	}}
 	return Options{
-		Upstream: fakeUpstream{f: f}, Volume: fakeVolume{f}, Logger: obs.Discard(), Clock: func() time.Time { return f.now },
+		Upstream: storetest.Plain(fakeUpstream{f: f}), Volume: fakeVolume{f}, Logger: obs.Discard(), Clock: func() time.Time { return f.now },
 		FS: fsys, Dir: f.dir, Namespace: "kafka", Cluster: "blue", NodeID: 1,
 		VetRemoval: func(*meta.KafkaTopic) error { return nil }, ApplyConfigs: func(meta.Kind, []meta.Object) {}, DefaultsChanged: func() {},
 	}

@@ -14,27 +14,13 @@ type liveStore struct {
 	cache *Cache
 }
 
-var _ meta.BatchWriter = liveStore{}
-
 // Live returns the store for admin requests. It reads from the upstream store, and its Delete is the
-// only instruction to destroy a topic's records.
+// only instruction to destroy a topic's records. DeleteUnchanged writes no tombstone, so a topic that
+// is deleted that way goes to the trash.
 func (c *Cache) Live() meta.ResourceStore { return c.liveStore }
-
-func (s liveStore) CreateAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
-	return meta.CreateAll(ctx, s.ResourceStore, objects)
-}
-
-func (s liveStore) UpdateStatusAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
-	return meta.UpdateStatusAll(ctx, s.ResourceStore, objects)
-}
 
 func (s liveStore) Delete(ctx context.Context, kind meta.Kind, name, uid string) error {
 	return s.DeleteAll(ctx, []meta.Deletion{{Kind: kind, Name: name, UID: uid}})[0]
-}
-
-// DeleteUnchanged writes no tombstone, so a topic that is deleted this way goes to the trash.
-func (s liveStore) DeleteUnchanged(ctx context.Context, object meta.Object) error {
-	return meta.DeleteUnchanged(ctx, s.ResourceStore, object)
 }
 
 // DeleteAll writes a tombstone only after the API server has confirmed the deletion. Until then the
@@ -42,7 +28,7 @@ func (s liveStore) DeleteUnchanged(ctx context.Context, object meta.Object) erro
 // gone all the same sends its topic to the trash.
 func (s liveStore) DeleteAll(ctx context.Context, deletions []meta.Deletion) []error {
 	topics := s.cache.beginDeletions(deletions)
-	errs := meta.DeleteAll(ctx, s.ResourceStore, deletions)
+	errs := s.ResourceStore.DeleteAll(ctx, deletions)
 	if ids := s.cache.endDeletions(topics, errs); len(ids) > 0 {
 		// The request's deadline must not decide between a deletion and the trash.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limits.TrashCoordinatorWait)

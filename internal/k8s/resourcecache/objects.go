@@ -197,7 +197,7 @@ func (c *Cache) expectStandaloneConfigs() {
 	}
 }
 
-// MissingBrokerConfigs implements meta.RemovalHistory.
+// MissingBrokerConfigs implements meta.History.
 func (c *Cache) MissingBrokerConfigs() (missing []meta.MissingBrokerConfig) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

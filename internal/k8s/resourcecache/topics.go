@@ -576,13 +576,10 @@ func (c *Cache) departure(id meta.UUID) cause {
 	return c.gone[departureKey(id)].cause
 }
 
-// Unreadable implements meta.TopicHistory.
-func (*Cache) Unreadable() int { return 0 }
-
-// TopicDeleted implements meta.TopicHistory. It is true if the volume has a tombstone for the id.
+// TopicDeleted implements meta.History. It is true if the volume has a tombstone for the id.
 func (c *Cache) TopicDeleted(id meta.UUID) bool { return c.departure(id) == causeDeleted }
 
-// TopicRemoved implements meta.RemovalHistory.
+// TopicRemoved implements meta.History.
 func (c *Cache) TopicRemoved(id meta.UUID) bool {
 	why := c.departure(id)
 	return why != "" && why != causeDeleted

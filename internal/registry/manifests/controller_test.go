@@ -403,3 +403,7 @@ func TestFailedWritesAreRepeatedSlowly(t *testing.T) {
 		w.want("a", "True Reconciled 1")
 	})
 }
+
+func (w *world) UpdateStatusAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
+	return meta.WriteEach(ctx, objects, w.UpdateStatus)
+}

@@ -149,7 +149,7 @@ func (w *worker) write(ctx context.Context, updates []update) {
 		objects[i] = u.after
 	}
 	var failure error
-	for i, result := range meta.UpdateStatusAll(ctx, w.Store, objects) {
+	for i, result := range w.Store.UpdateStatusAll(ctx, objects) {
 		u := updates[i]
 		switch {
 		case result.Err == nil:

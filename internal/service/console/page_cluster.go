@@ -233,11 +233,9 @@ func (c *Console) resourceProblems(v viewer, maxAge time.Duration) resourceProbl
 func (c *Console) listProblems() (found resourceProblems) {
 	ctx, cancel := context.WithTimeout(c.ctx, consoleWorkTimeout)
 	defer cancel()
-	if store, ok := c.Resources.(interface{ UnreadablePaths() []string }); ok {
-		for _, path := range store.UnreadablePaths() {
-			// The parser's message may quote a password.
-			found.rows = append(found.rows, problem{"File", path, "Unreadable", "The broker's log has the cause.", ""})
-		}
+	for _, path := range c.Resources.UnreadablePaths() {
+		// The parser's message may quote a password.
+		found.rows = append(found.rows, problem{"File", path, "Unreadable", "The broker's log has the cause.", ""})
 	}
 	for _, kind := range kinds.All() {
 		objects, _, err := c.Resources.List(ctx, kind)

@@ -19,11 +19,6 @@ type Restoration struct {
 	Vet     func(*meta.KafkaTopic) error
 }
 
-// swapper is a store that changes spec and status in one write.
-type swapper interface {
-	UpdateWithStatus(context.Context, meta.Object) (meta.Object, error)
-}
-
 // ByStatus writes the id into the status, as a standalone broker may. restorable is Bin.Restorable.
 // displace saves the topic that has the name, and then calls write, which overwrites its resource.
 func (r Restoration) ByStatus(ctx context.Context, restorable func() bool, displace func(holder *meta.KafkaTopic, write func() error) error) error {
@@ -46,10 +41,6 @@ func (r Restoration) ByStatus(ctx context.Context, restorable func() bool, displ
 		_, err = resources.Create(ctx, restored)
 		return err
 	}
-	store, ok := resources.(swapper)
-	if !ok {
-		return fmt.Errorf("the resource store cannot replace a topic in one write; remove KafkaTopic %s first", holder.Metadata.Name)
-	}
 	if e.SetAside { // its configuration is not known, so the manifest that has the name decides
 		restored = holder.Copy()
 		restored.Status.TopicID, restored.Status.TopicName = e.ID(), e.Name()
@@ -58,7 +49,7 @@ func (r Restoration) ByStatus(ctx context.Context, restorable func() bool, displ
 	restored.Metadata.Name, restored.Metadata.ResourceVersion, restored.Spec.TopicName = holder.Metadata.Name, holder.Metadata.ResourceVersion, holder.Spec.TopicName
 	// Spec and id change together: the retention of either topic could delete the records of the other.
 	err = displace(holder, func() error {
-		_, err := store.UpdateWithStatus(ctx, restored)
+		_, err := resources.UpdateWithStatus(ctx, restored)
 		return err
 	})
 	if errors.Is(err, meta.ErrConflict) {

@@ -246,32 +246,30 @@ func (s suite) testDelete() {
 	testutil.Must(s, s.store.Delete(ctx, meta.KindTopic, "a", ""))
 	s.awaitList(meta.KindTopic)
 
-	if _, conditional := s.store.(meta.ConditionalDeleter); conditional {
-		stale := s.create("a")
-		edited := s.topic(s.patch("a", `{"spec":{"partitions":2}}`))
-		s.wantError("DeleteUnchanged after an edit", meta.DeleteUnchanged(ctx, s.store, stale), meta.ErrConflict)
-		testutil.Must(s, meta.DeleteUnchanged(ctx, s.store, edited))
-		s.awaitList(meta.KindTopic)
-	}
+	stale := s.create("a")
+	edited := s.topic(s.patch("a", `{"spec":{"partitions":2}}`))
+	s.wantError("DeleteUnchanged after an edit", s.store.DeleteUnchanged(ctx, stale), meta.ErrConflict)
+	testutil.Must(s, s.store.DeleteUnchanged(ctx, edited))
+	s.awaitList(meta.KindTopic)
 }
 
 // Each write of a batch succeeds or fails alone, and the results are in the order of the arguments.
 func (s suite) testBatches() {
 	ctx, stale := s.Context(), s.create("b")
 	b := s.topic(s.patch("b", `{"spec":{"partitions":2}}`))
-	created := meta.CreateAll(ctx, s.store, []meta.Object{newTopic("c", 1), newTopic("b", 1), newTopic("a", 1)})
+	created := s.store.CreateAll(ctx, []meta.Object{newTopic("c", 1), newTopic("b", 1), newTopic("a", 1)})
 	c, a := s.topic(created[0].Object, created[0].Err), s.topic(created[2].Object, created[2].Err)
 	s.wantEqual("names", names([]meta.Object{c, a}), []string{"c", "a"})
 	s.wantError("CreateAll", created[1].Err, meta.ErrAlreadyExists)
 
 	statuses := []meta.Object{withStatus(c), withStatus(stale), withStatus(a)}
-	updated := meta.UpdateStatusAll(ctx, s.store, statuses)
+	updated := s.store.UpdateStatusAll(ctx, statuses)
 	s.wantError("UpdateStatusAll", updated[1].Err, meta.ErrConflict)
 	for _, i := range []int{0, 2} {
 		s.wantEqual("status", s.topic(updated[i].Object, updated[i].Err).Status, statuses[i].(*meta.KafkaTopic).Status)
 	}
 
-	errs := meta.DeleteAll(ctx, s.store, []meta.Deletion{
+	errs := s.store.DeleteAll(ctx, []meta.Deletion{
 		{Kind: meta.KindTopic, Name: "c", UID: c.Metadata.UID}, {Kind: meta.KindTopic, Name: "b", UID: a.Metadata.UID},
 		{Kind: meta.KindTopic, Name: "missing"}, {Kind: meta.KindTopic, Name: "a"},
 	})

@@ -13,7 +13,7 @@ import (
 )
 
 // laggingStore answers each Get and List with what the previous call should have returned, like a
-// cache that is behind. It hides the optional interfaces of the store that it wraps.
+// cache that is behind.
 type laggingStore struct {
 	meta.ResourceStore
 	start string // the revision of the empty store

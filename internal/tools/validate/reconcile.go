@@ -139,6 +139,10 @@ func (s *memoryStore) UpdateStatus(_ context.Context, object meta.Object) (meta.
 	return object.Clone(), nil
 }
 
+func (s *memoryStore) UpdateStatusAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
+	return meta.WriteEach(ctx, objects, s.UpdateStatus)
+}
+
 func (s *memoryStore) awaitReady(ctx context.Context, object meta.Object) (meta.Condition, error) {
 	if object.ResourceKind() == meta.KindSecret {
 		return meta.Condition{Status: "True"}, nil // it has no status
