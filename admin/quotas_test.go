@@ -143,7 +143,8 @@ func TestQuotaOverrideStandsInTheResource(t *testing.T) {
 	h := newHarness(t, harnessOptions{quotas: true})
 	h.mustCreateUser("alice", "")
 	h.patchUser("alice", `{"metadata":{"annotations":{"mine":"stays"}},"spec":{"quotas":{"producerMaxByteRatePerBroker":1000,"consumerMaxByteRatePerBroker":0.5}}}`)
-	client := h.admin.Quotas.Client("alice") // of a live connection
+	var client quota.Connection
+	client.Enter(h.admin.Quotas, "alice", nil, nil)
 	remove := math.NaN()
 	expect := func(annotation, inForce string) {
 		t.Helper()
@@ -169,7 +170,7 @@ func TestQuotaOverrideStandsInTheResource(t *testing.T) {
 	}
 	alter(map[string]float64{"request_percentage": 12.5, "producer_byte_rate": 1 << 40})
 	expect("consumer_byte_rate=0.5,producer_byte_rate=1099511627776,request_percentage=12.5", "alice consumer_byte_rate=0.5 producer_byte_rate=1.099511627776e+12 request_percentage=12.5")
-	if !client.Counts(quota.Request) {
+	if !client.Measured() {
 		t.Error("the answer came before the override was in force")
 	}
 	_, _, before = h.override("alice")
@@ -206,7 +207,7 @@ func TestQuotaOverrideStandsInTheResource(t *testing.T) {
 	}
 	h.mustCreateUser("alice", "")
 	expect("", "")
-	if client.Counts(quota.Request) {
+	if client.Measured() {
 		t.Error("the quota outlives its user")
 	}
 }

@@ -88,10 +88,6 @@ func (AllowAll) Authorize(string, string, Operation, ResourceType, string) bool 
 // AuthorizeByResourceType returns true.
 func (AllowAll) AuthorizeByResourceType(string, string, Operation, ResourceType) bool { return true }
 
-// AuthorizedOperationsOmitted stands in a reply whose request did not ask for
-// the authorised operations.
-const AuthorizedOperationsOmitted int32 = -2147483648
-
 // AuthorizedOperations returns the bit field of what the principal may do with
 // the resource: bit n is set when the operation with number n is allowed. Only
 // the operations that Kafka's AclEntry.supportedOperations lists for the type

@@ -19,10 +19,9 @@ func TestApiVersionsGolden(t *testing.T) {
 	handle := func(*codec.Request) {}
 	api := b.apiVersionsAPI()
 	registry, err := codec.NewRegistry(
-		codec.API{Key: 0, Name: "Produce", MinVersion: 0, MinServed: 3, MaxVersion: 13, Handle: handle},
+		codec.API{Key: 0, Name: "Produce", MinVersion: 0, MaxVersion: 13, Handle: handle},
 		codec.API{Key: 3, Name: "Metadata", MaxVersion: 13, Handle: handle},
 		api,
-		codec.API{Key: 19, Name: "CreateTopics", MinVersion: 2, MaxVersion: 7, Handle: handle, Unstable: true},
 	)
 	if err != nil {
 		t.Fatal(err)

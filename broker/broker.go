@@ -79,8 +79,6 @@ type Options struct {
 	DataPool Pool
 	// Metrics nil counts nothing.
 	Metrics Metrics
-	// Clock nil: time.Now.
-	Clock func() time.Time
 	// Memory has the shares of the memory limit. Without it they are unlimited.
 	Memory *budget.Budget
 }
@@ -158,7 +156,7 @@ func New(o Options) (*Broker, error) {
 	}
 	b := &Broker{
 		Store: o.Store, Images: o.Images, Config: o.Config, Authorizer: o.Authorizer, Sasl: o.Sasl, Quotas: o.Quotas, Throttled: o.Throttled, TopicCreator: o.TopicCreator,
-		Resources: o.Resources, Cluster: o.Cluster, Pool: o.Pool, DataPool: o.DataPool, Metrics: o.Metrics, Logger: o.Logger, Clock: o.Clock,
+		Resources: o.Resources, Cluster: o.Cluster, Pool: o.Pool, DataPool: o.DataPool, Metrics: o.Metrics, Logger: o.Logger, Clock: time.Now,
 	}
 	b.memory = *o.Memory
 	b.schemaOwner = o.SchemaOwner
@@ -173,9 +171,6 @@ func New(o Options) (*Broker, error) {
 	}
 	if b.Authorizer == nil {
 		b.Authorizer = auth.AllowAll{}
-	}
-	if b.Clock == nil {
-		b.Clock = time.Now
 	}
 	b.dispatch.answers = b.newAnswerBudget()
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger

@@ -269,7 +269,7 @@ func notServed(api *codec.API, header codec.Header) error {
 	if api == nil {
 		return fmt.Errorf("API key %d version %d: the key is %w", header.Key, header.Version, errNotServed)
 	}
-	return fmt.Errorf("%s version %d is %w, %d to %d are", api.Name, header.Version, errNotServed, api.MinHandled(), api.MaxVersion)
+	return fmt.Errorf("%s version %d is %w, %d to %d are", api.Name, header.Version, errNotServed, api.MinVersion, api.MaxVersion)
 }
 
 func (b *Broker) refused(reason string) {

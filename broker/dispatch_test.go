@@ -263,7 +263,7 @@ func TestEveryVersionOverTheNetwork(t *testing.T) {
 	id := int32(0)
 	registry := tb.registry.Load()
 	for _, api := range registry.All() {
-		for version := api.MinHandled(); version <= api.MaxVersion; version++ {
+		for version := api.MinVersion; version <= api.MaxVersion; version++ {
 			request := kmsg.RequestForKey(api.Key)
 			request.(interface{ Default() }).Default()
 			request.SetVersion(version)
@@ -308,28 +308,6 @@ func TestPoolIsFull(t *testing.T) {
 	b.refuse(codec.NewRequest(api, codec.Header{Key: 3}, nil, bufpool.Get(1), testSession(), sink, time.Time{}, nil), "worker pool")
 	if sink.closed == nil || !strings.Contains(sink.closed.Error(), "worker pool") {
 		t.Errorf("closed with %v", sink.closed)
-	}
-}
-
-// TestUnstableAPIs are served and advertised only when they are switched on.
-func TestUnstableAPIs(t *testing.T) {
-	t.Parallel()
-	for _, enabled := range []bool{false, true} {
-		b := newImageBroker(t)
-		b.registry.Store(nil)
-		b.Config.UnstableAPIVersionsEnable = enabled
-		registry, err := codec.NewRegistry(b.apiVersionsAPI(), codec.API{Key: 47, Name: "OffsetDelete", Handle: func(*codec.Request) {}, Unstable: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.SetRegistry(registry)
-		if got := b.registry.Load().Lookup(47) != nil; got != enabled {
-			t.Errorf("enabled %v: served %v", enabled, got)
-		}
-		response := call[*kmsg.ApiVersionsResponse](t, b, testSession(), apiVersions(0))
-		if got := len(response.ApiKeys) == 2; got != enabled {
-			t.Errorf("enabled %v: %+v", enabled, response.ApiKeys)
-		}
 	}
 }
 

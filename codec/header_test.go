@@ -186,14 +186,14 @@ func FuzzDecodeBody(f *testing.F) {
 			return
 		}
 		message.SetVersion(version)
-		err := DecodeBody(message, body)
+		err := decodeBody(message, body)
 		if err != nil && !errors.Is(err, ErrMalformed) {
 			t.Fatal(err)
 		}
-		// DecodeBody recovers from a panic of the decoder, so that is called directly too.
+		// decodeBody recovers from a panic of the decoder, so that is called directly too.
 		if _, refused := scanBody(message, body); refused == nil {
 			if direct := message.ReadFrom(body); (direct == nil) != (err == nil) {
-				t.Fatalf("DecodeBody: %v; the decoder: %v", err, direct)
+				t.Fatalf("decodeBody: %v; the decoder: %v", err, direct)
 			}
 		}
 	})

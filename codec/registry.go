@@ -2,6 +2,7 @@ package codec
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,12 +43,7 @@ type API struct {
 	// MinVersion to MaxVersion is what ApiVersions advertises.
 	MinVersion int16
 	MaxVersion int16
-	// MinServed above MinVersion: versions below it are advertised and refused
-	// (the connection closes). Only Produce has it: librdkafka chooses its codecs
-	// by the advertised range, so Kafka advertises from v0 and refuses v0 to v2
-	// (KIP-896). Zero means MinVersion.
-	MinServed int16
-	Class     Class
+	Class      Class
 	// DataPlane keys of class Pool wait for a disk of the log store and for nothing
 	// else. They run on workers of their own: those of the others may all hang in a
 	// resource store that does not answer.
@@ -62,8 +58,6 @@ type API struct {
 	// With INVALID_REQUEST the answer alone is too large, and a retry does not help.
 	// It owns the request. Nil: the connection is closed instead.
 	Refuse func(request *Request, errorCode int16, throttleMs int32)
-	// Unstable: the whole key is advertised only with unstable.api.versions.enable.
-	Unstable bool
 	// UnstableMaxVersion above MaxVersion: the versions between are always served, but
 	// advertised only with unstable.api.versions.enable, because Kafka may define them
 	// differently. kmsg may not know them; then the handler decodes them itself
@@ -77,12 +71,9 @@ type API struct {
 	errors *errorCounts
 }
 
-// MinHandled is the lowest version that reaches the handler.
-func (a *API) MinHandled() int16 { return max(a.MinVersion, a.MinServed) }
-
 // Serves says whether version reaches the handler.
 func (a *API) Serves(version int16) bool {
-	return version >= a.MinHandled() && version <= max(a.MaxVersion, a.UnstableMaxVersion)
+	return version >= a.MinVersion && version <= max(a.MaxVersion, a.UnstableMaxVersion)
 }
 
 // decodeFactor bounds what kmsg makes of a body. Its arrays check that the rest
@@ -143,13 +134,13 @@ func checkAPI(api *API) error {
 		return fmt.Errorf("registry: %s: no message of API key %d is known", api.Name, api.Key)
 	case api.Name == "":
 		return fmt.Errorf("registry: API key %d has no name", api.Key)
-	case api.MinVersion < 0 || api.MaxVersion < api.MinHandled():
-		return fmt.Errorf("registry: %s: versions %d (served from %d) to %d", api.Name, api.MinVersion, api.MinServed, api.MaxVersion)
+	case api.MinVersion < 0 || api.MaxVersion < api.MinVersion:
+		return fmt.Errorf("registry: %s: versions %d to %d", api.Name, api.MinVersion, api.MaxVersion)
 	case api.UnstableMaxVersion != 0 && api.UnstableMaxVersion < api.MaxVersion:
 		return fmt.Errorf("registry: %s: the unstable versions end at %d, below %d", api.Name, api.UnstableMaxVersion, api.MaxVersion)
 	case api.MaxVersion > message.MaxVersion() && !raised:
 		return fmt.Errorf("registry: %s: version %d is above %d, the highest that can be encoded", api.Name, api.MaxVersion, message.MaxVersion())
-	case api.MaxVersion > KafkaVersions[api.Key].Max && !api.Unstable && !raised:
+	case api.MaxVersion > KafkaVersions[api.Key].Max && !raised:
 		return fmt.Errorf("registry: %s: version %d is above %d, the highest of Apache Kafka", api.Name, api.MaxVersion, KafkaVersions[api.Key].Max)
 	case api.Handle == nil:
 		return fmt.Errorf("registry: %s has no handler", api.Name)
@@ -159,18 +150,13 @@ func checkAPI(api *API) error {
 	return nil
 }
 
-// Select returns the registry as it is advertised: with all unstable keys and versions,
-// or without any. Unstable keys that are not advertised are not served either.
+// Select returns the registry as it is advertised: with all unstable versions, or without any.
 func (r *Registry) Select(unstable bool) *Registry {
-	var apis []API
-	for _, api := range r.all {
-		switch {
-		case unstable && api.UnstableMaxVersion > api.MaxVersion:
-			api.MaxVersion = api.UnstableMaxVersion
-		case !unstable && api.Unstable:
-			continue
+	apis := slices.Clone(r.all)
+	if unstable {
+		for i := range apis {
+			apis[i].MaxVersion = max(apis[i].MaxVersion, apis[i].UnstableMaxVersion)
 		}
-		apis = append(apis, api)
 	}
 	selected, err := NewRegistry(apis...)
 	if err != nil {

@@ -21,7 +21,6 @@ func TestRegistryRefuses(t *testing.T) {
 		"no name":                {[]API{{Key: 3, Handle: handle}}, "no name"},
 		"no handler":             {[]API{{Key: 3, Name: "X"}}, "no handler"},
 		"versions upside down":   {[]API{{Key: 3, Name: "X", MinVersion: 5, MaxVersion: 4, Handle: handle}}, "versions"},
-		"nothing served":         {[]API{{Key: 3, Name: "X", MinServed: 5, MaxVersion: 4, Handle: handle}}, "versions"},
 		"above what kmsg writes": {[]API{{Key: 3, Name: "X", MaxVersion: 99, Handle: handle}}, "highest"},
 		"class":                  {[]API{{Key: 3, Name: "X", Class: 9, Handle: handle}}, "Class(9)"},
 	} {
@@ -34,7 +33,7 @@ func TestRegistryRefuses(t *testing.T) {
 func TestRegistry(t *testing.T) {
 	t.Parallel()
 	handle := func(*Request) {}
-	r, err := NewRegistry(API{Key: 18, Name: "ApiVersions", MaxVersion: 4, Handle: handle}, API{Key: 0, Name: "Produce", MinServed: 3, MaxVersion: 13, Handle: handle})
+	r, err := NewRegistry(API{Key: 18, Name: "ApiVersions", MaxVersion: 4, Handle: handle}, API{Key: 0, Name: "Produce", MinVersion: 3, MaxVersion: 13, Handle: handle})
 	if err != nil {
 		t.Fatal(err)
 	}

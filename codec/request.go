@@ -151,18 +151,9 @@ func malformed(message kmsg.Request, err error) error {
 	return fmt.Errorf("%w: %s v%d: %w", ErrMalformed, kmsg.NameForKey(message.Key()), message.GetVersion(), err)
 }
 
-// DecodeBody is Decode for a message whose version is set already. kmsg refuses an
-// array before it allocates when the rest of the body can't hold that many of the
-// smallest elements, so what is allocated is bounded by decodeFactor and the body.
-// A string above limits.StringBytes is an ErrMalformed, as in Kafka, and so are more
-// than limits.RequestEntries entries.
-func DecodeBody(into kmsg.Request, body []byte) error {
-	if _, err := scanBody(into, body); err != nil {
-		return malformed(into, err)
-	}
-	return readBody(into, body)
-}
-
+// readBody decodes a body that scanBody has passed. kmsg refuses an array before it allocates when
+// the rest of the body cannot hold that many of the smallest elements, so decodeFactor and the body
+// bound what is allocated.
 func readBody(into kmsg.Request, body []byte) (err error) {
 	defer func() {
 		// The bytes are the peer's. Whatever a decoder does with them is the fault of

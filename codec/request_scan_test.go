@@ -84,7 +84,7 @@ func TestLimitsOfARequest(t *testing.T) {
 	} {
 		into := kmsg.RequestForKey(c.request.Key())
 		into.SetVersion(c.request.GetVersion())
-		err := DecodeBody(into, c.request.AppendTo(nil))
+		err := decodeBody(into, c.request.AppendTo(nil))
 		if c.refusal == "" && err != nil || c.refusal != "" && (!errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), c.refusal)) {
 			t.Errorf("case %d: %v, want %q", i, err, c.refusal)
 		}

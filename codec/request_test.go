@@ -69,7 +69,7 @@ func TestDecodeRefuses(t *testing.T) {
 	} {
 		message := kmsg.RequestForKey(c.key)
 		message.SetVersion(c.version)
-		if err := DecodeBody(message, unhex(t, c.body)); !errors.Is(err, ErrMalformed) {
+		if err := decodeBody(message, unhex(t, c.body)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: error %v, want ErrMalformed", c.name, err)
 		}
 	}
@@ -81,7 +81,7 @@ func (panickingRequest) ReadFrom([]byte) error { panic(contain.Injected("index o
 
 func TestDecoderPanicIsThePeersFault(t *testing.T) {
 	t.Parallel()
-	err := DecodeBody(panickingRequest{kmsg.NewPtrMetadataRequest()}, []byte{1})
+	err := decodeBody(panickingRequest{kmsg.NewPtrMetadataRequest()}, []byte{1})
 	if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), "index out of range") {
 		t.Errorf("error %v", err)
 	}
@@ -193,4 +193,12 @@ func TestHandEncodedReplyAllocatesNothing(t *testing.T) {
 	}); n != 0 {
 		t.Errorf("%v allocations per request", n)
 	}
+}
+
+// decodeBody is Decode without a request, for a message whose version is set.
+func decodeBody(into kmsg.Request, body []byte) error {
+	if _, err := scanBody(into, body); err != nil {
+		return malformed(into, err)
+	}
+	return readBody(into, body)
 }

@@ -22,15 +22,6 @@ type StreamsConfig struct {
 	RackAwareTags                                 []string
 }
 
-func defaultStreamsConfig() StreamsConfig {
-	return StreamsConfig{
-		SessionTimeoutMs: 45_000, HeartbeatIntervalMs: 5_000, AssignmentIntervalMs: 1_000,
-		SessionTimeout: Bounds{45_000, 60_000}, HeartbeatInterval: Bounds{5_000, 15_000}, AssignmentInterval: Bounds{0, 15_000},
-		MaxSize: math.MaxInt32, InitialRebalanceDelayMs: 3_000, MaxStandbyReplicas: 2,
-		TaskOffsetIntervalMs: 60_000, MinTaskOffsetIntervalMs: 15_000, AcceptableRecoveryLag: 10_000,
-	}
-}
-
 // streamsOf returns the configuration with the group's own values.
 func (c *Config) streamsOf(groupID string) StreamsConfig {
 	s := c.Streams

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"time"
 
 	"kaas/meta"
 )
@@ -15,7 +14,6 @@ import (
 type BrokerConfigOptions struct {
 	Store  meta.ResourceStore
 	Logger *slog.Logger
-	Clock  func() time.Time // nil: time.Now
 	NodeID int32
 	// AllBrokers also gives a status to the resources for other brokers than NodeID. The operator
 	// sets it, because brokers in Kubernetes write no status.
@@ -42,7 +40,7 @@ type BrokerConfigReconciler struct {
 
 // StartBrokerConfig returns when what is in force has been applied once.
 func StartBrokerConfig(ctx context.Context, o BrokerConfigOptions) (*BrokerConfigReconciler, error) {
-	r := &BrokerConfigReconciler{options: o, configResources: newConfigResources[*meta.KafkaBrokerConfig](o.Store, o.Logger, o.Clock)}
+	r := &BrokerConfigReconciler{options: o, configResources: newConfigResources[*meta.KafkaBrokerConfig](o.Store, o.Logger)}
 	var err error
 	r.follower, err = startFollower(ctx, o.Store, o.Logger, meta.KindBrokerConfig, r)
 	return r, err

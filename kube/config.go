@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"time"
 
 	"kaas/meta"
 )
@@ -15,7 +14,6 @@ type ConfigOptions struct {
 	Kind   meta.Kind // KindGroupConfig, KindClientMetrics or KindQuota
 	Store  meta.ResourceStore
 	Logger *slog.Logger
-	Clock  func() time.Time // nil: time.Now
 	// Check refuses values; the error names key, value and what is allowed.
 	Check func(name string, values map[string]string) error
 	// Apply puts all in force; it is called before StartConfigs returns and after each
@@ -35,7 +33,7 @@ type ConfigReconciler struct {
 
 // StartConfigs returns when what is in force has been applied once.
 func StartConfigs(ctx context.Context, o ConfigOptions) (*ConfigReconciler, error) {
-	r := &ConfigReconciler{options: o, configResources: newConfigResources[*meta.KafkaConfig](o.Store, o.Logger, o.Clock)}
+	r := &ConfigReconciler{options: o, configResources: newConfigResources[*meta.KafkaConfig](o.Store, o.Logger)}
 	var err error
 	r.follower, err = startFollower(ctx, o.Store, o.Logger, o.Kind, r)
 	return r, err

@@ -26,7 +26,6 @@ type configResource interface {
 type configResources[T configResource] struct {
 	store  meta.ResourceStore
 	logger *slog.Logger
-	clock  func() time.Time
 
 	objects map[string]T // by resource name
 	// accepted is the last config that was taken, by uid. Status has it too, but only
@@ -35,11 +34,8 @@ type configResources[T configResource] struct {
 	again    bool // a status could not be written
 }
 
-func newConfigResources[T configResource](store meta.ResourceStore, logger *slog.Logger, clock func() time.Time) configResources[T] {
-	if clock == nil {
-		clock = time.Now
-	}
-	return configResources[T]{store: store, logger: logger, clock: clock, accepted: make(map[string]map[string]string)}
+func newConfigResources[T configResource](store meta.ResourceStore, logger *slog.Logger) configResources[T] {
+	return configResources[T]{store: store, logger: logger, accepted: make(map[string]map[string]string)}
 }
 
 func (r *configResources[T]) forget() { r.objects = make(map[string]T) }
@@ -114,7 +110,7 @@ func (r *configResources[T]) write(ctx context.Context, statuses map[string]meta
 
 func (r *configResources[T]) writeOne(ctx context.Context, c T, status meta.ConfigStatus) {
 	metadata, has := c.Meta(), c.ConfigStatus()
-	status.Conditions = kinds.StampConditions(r.clock(), metadata.Generation, has.Conditions, status.Conditions)
+	status.Conditions = kinds.StampConditions(time.Now(), metadata.Generation, has.Conditions, status.Conditions)
 	status.ObservedGeneration = metadata.Generation
 	if maps.Equal(status.Config, has.Config) && status.ObservedGeneration == has.ObservedGeneration &&
 		slices.EqualFunc(status.Conditions, has.Conditions, kinds.SameCondition) {

@@ -42,11 +42,9 @@ type Listener struct {
 // Config of a Server. Zero values mean the default that stands beside them.
 type Config struct {
 	Listeners                []Listener
-	ConnectionLimits         *ConnectionLimits // if set, replaces MaxConnections and MaxConnectionsPerIP
+	ConnectionLimits         *ConnectionLimits // default unlimited
 	NumNetworkThreads        int               // event loops; default GOMAXPROCS
 	MaxRequestBytes          int32             // socket.request.max.bytes; default 104857600
-	MaxConnections           int               // max.connections; default unlimited
-	MaxConnectionsPerIP      int               // max.connections.per.ip; default unlimited
 	MaxInFlightPerConnection int               // requests read and not answered; default limits.NetInFlightPerConnection
 	ConnectionsMaxIdleMs     int64             // connections.max.idle.ms; default 600000, negative: never
 	SocketSendBufferBytes    int               // socket.send.buffer.bytes; 0 and -1: the system's

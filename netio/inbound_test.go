@@ -311,7 +311,7 @@ func TestMute(t *testing.T) {
 func TestConnectionsPerIP(t *testing.T) {
 	t.Parallel()
 	const limit = 10
-	server, addr := startServer(t, &testHandler{frame: echo}, func(c *Config) { c.MaxConnectionsPerIP = limit })
+	server, addr := startServer(t, &testHandler{frame: echo}, func(c *Config) { c.ConnectionLimits = atMost(Unlimited, limit) })
 	for _, end := range []string{"close", "reset", "half a frame", "garbage"} {
 		inside := 0
 		var conns []net.Conn
@@ -350,7 +350,7 @@ func TestConnectionsPerIP(t *testing.T) {
 
 func TestMaxConnectionsWaits(t *testing.T) {
 	t.Parallel()
-	_, addr := startServer(t, &testHandler{frame: echo}, func(c *Config) { c.MaxConnections = 1 })
+	_, addr := startServer(t, &testHandler{frame: echo}, func(c *Config) { c.ConnectionLimits = atMost(1, Unlimited) })
 	first := dial(t, addr)
 	send(t, first, frameOf([]byte("1")))
 	receiveFrame(t, first)
@@ -438,7 +438,7 @@ func (m *memorySocket) close() {
 }
 
 func memoryConn(h Handler, maxRequestBytes int32) (*Conn, *memorySocket) {
-	s := &Server{quota: newQuota(0, 0), frames: newFrameMemory(nil)}
+	s := &Server{quota: newQuota(), frames: newFrameMemory(nil)}
 	s.config = Config{Listeners: []Listener{{}}, Handler: h, MaxRequestBytes: maxRequestBytes}
 	if err := s.config.complete(); err != nil {
 		panic(err)

@@ -58,24 +58,15 @@ type quota struct {
 	ended bool
 }
 
-// newQuota makes a quota that nobody else knows yet. 0 is unlimited.
+// newQuota makes a quota without limits, which nobody else knows yet.
 //
 // +checklocksignore
-func newQuota(maxTotal, maxPerIP int) *quota {
+func newQuota() *quota {
 	q := &quota{perIP: map[netip.Addr]int{}, perListener: map[string]int{}, listenerRates: map[string]bucket{}}
 	q.room.L = &q.mu
-	q.limits.CreationRate = Unlimited
+	q.limits.Max, q.limits.MaxPerIP, q.limits.CreationRate = Unlimited, Unlimited, Unlimited
 	q.descriptors = Unlimited
-	q.limit(maxTotal, maxPerIP)
 	return q
-}
-
-// limit changes two of the bounds; 0 is unlimited. Connections above a lower one stay.
-func (q *quota) limit(maxTotal, maxPerIP int) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.limits.Max, q.limits.MaxPerIP = orUnlimited(maxTotal), orUnlimited(maxPerIP)
-	q.room.Broadcast()
 }
 
 func (q *quota) useMemory(share *budget.Share, listeners []Listener) {
@@ -92,7 +83,10 @@ func (q *quota) useMemory(share *budget.Share, listeners []Listener) {
 func (q *quota) limitDescriptors(connections int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.descriptors = orUnlimited(connections)
+	q.descriptors = connections
+	if connections <= 0 {
+		q.descriptors = Unlimited
+	}
 	q.room.Broadcast()
 }
 
@@ -110,13 +104,6 @@ func (q *quota) recheck() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.room.Broadcast()
-}
-
-func orUnlimited(n int) int {
-	if n <= 0 {
-		return Unlimited
-	}
-	return n
 }
 
 func (q *quota) setLimits(limits ConnectionLimits) {

@@ -11,6 +11,12 @@ import (
 
 var loopbackIP = netip.MustParseAddr("127.0.0.1")
 
+func atMost(total, perIP int) *ConnectionLimits {
+	limits := noLimits()
+	limits.Max, limits.MaxPerIP = total, perIP
+	return &limits
+}
+
 func noLimits() ConnectionLimits {
 	return ConnectionLimits{ListenerLimits: ListenerLimits{Max: Unlimited, CreationRate: Unlimited}, MaxPerIP: Unlimited}
 }
@@ -59,7 +65,7 @@ func TestCreationRates(t *testing.T) {
 	limits.CreationRate, limits.Listeners = 100, map[string]ListenerLimits{"SLOW": {Max: Unlimited, CreationRate: 10}}
 	// After a burst of ten seconds' worth, connections pass at the rate.
 	for listener, want := range map[string]time.Duration{"SLOW": 190 * time.Second, "OTHER": 10 * time.Second} {
-		q := newQuota(0, 0)
+		q := newQuota()
 		q.setLimits(limits)
 		began := time.Now()
 		now := began

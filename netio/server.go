@@ -82,10 +82,6 @@ const (
 	defaultMaxIdleMs       = 600_000   // connections.max.idle.ms
 )
 
-// LimitConnections replaces max.connections and max.connections.per.ip; 0 is
-// unlimited. Connections above a lower bound stay. Any goroutine.
-func (s *Server) LimitConnections(total, perIP int) { s.quota.limit(total, perIP) }
-
 // SetConnectionLimits replaces all limits on connections. Connections above a lower limit stay. Any
 // goroutine.
 func (s *Server) SetConnectionLimits(limits ConnectionLimits) { s.quota.setLimits(limits) }
@@ -105,7 +101,7 @@ func Start(config Config) (*Server, error) {
 	s := &Server{
 		config:      config,
 		addrs:       map[string]net.Addr{},
-		quota:       newQuota(config.MaxConnections, config.MaxConnectionsPerIP),
+		quota:       newQuota(),
 		frames:      newFrameMemory(config.Memory.Requests),
 		sockets:     socketMemory{share: config.Memory.Sockets},
 		pressure:    make(chan struct{}, 1),

@@ -273,7 +273,7 @@ func TestStalledHandshakesMakeRoom(t *testing.T) {
 	const places = 20
 	for name, limit := range map[string]func(*Config){
 		"handshakes":      func(c *Config) { c.maxHandshakes = places },
-		"max.connections": func(c *Config) { c.MaxConnections = places + 1 },
+		"max.connections": func(c *Config) { c.ConnectionLimits = atMost(places+1, Unlimited) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

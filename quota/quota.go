@@ -39,11 +39,9 @@ const (
 
 var keyOf = [kinds]string{Produce: ProducerByteRate, Consume: ConsumerByteRate, Request: RequestPercentage, Mutation: ControllerMutationRate}
 
-// Client holds the buckets of a user's own quotas.
-type Client struct {
+// userBuckets holds the buckets of a user's own quotas.
+type userBuckets struct {
 	buckets [kinds]bucket
-	// held is set once Manager.Client has returned it. It must then outlast the user's quotas.
-	held bool
 }
 
 // bucket counts one thing.
@@ -61,16 +59,8 @@ type bucket struct {
 	burst float64
 }
 
-// Charge takes an amount and returns for how long the client is to be throttled: as
-// long as paying the debt takes, at most limits.QuotaThrottleMaxMs; the rest of the
-// debt stays. It allocates nothing. A nil Client has no quotas.
-func (c *Client) Charge(kind Kind, amount float64, now time.Time) time.Duration {
-	if c == nil {
-		return 0
-	}
-	return c.buckets[kind].charge(amount, now)
-}
-
+// charge takes an amount and returns for how long the client is to be throttled: as long as paying
+// the debt takes, at most limits.QuotaThrottleMaxMs. The rest of the debt stays.
 func (b *bucket) charge(amount float64, now time.Time) time.Duration {
 	rate := math.Float64frombits(b.perSecond.Load())
 	if rate == 0 {
@@ -110,10 +100,6 @@ func (b *bucket) full(now time.Time) bool {
 	b.refill(b.rate(), now)
 	return b.balance >= b.burst
 }
-
-// Counts says whether a kind has a quota, so that what is expensive to measure need
-// not be.
-func (c *Client) Counts(kind Kind) bool { return c != nil && c.buckets[kind].perSecond.Load() != 0 }
 
 // refill adds what has come since, up to the burst.
 // +checklocks:b.mu
@@ -166,7 +152,7 @@ type Manager struct {
 	mu sync.Mutex
 	// clients are those of users that have connected while they had a quota of their own.
 	// +checklocks:mu
-	clients map[string]*Client
+	clients map[string]*userBuckets
 	// overrides are those of users without a resource. They hold no empty map. At most
 	// limits.QuotaOverrides.
 	// +checklocks:mu
@@ -187,7 +173,7 @@ type Manager struct {
 func NewManager(fromResource func(user string) (quotas map[string]float64, known bool)) *Manager {
 	m := &Manager{
 		fromResource: fromResource, clock: time.Now, seed: maphash.MakeSeed(),
-		clients: map[string]*Client{}, overrides: map[string]map[string]float64{}, shared: map[uint64]*bucket{},
+		clients: map[string]*userBuckets{}, overrides: map[string]map[string]float64{}, shared: map[uint64]*bucket{},
 	}
 	m.rules.Store(&rules{})
 	m.mu.Lock()
@@ -196,25 +182,11 @@ func NewManager(fromResource func(user string) (quotas map[string]float64, known
 	return m
 }
 
-// Client is the state of a user, the same for all its connections. A nil Manager
-// has none.
-func (m *Manager) Client(user string) *Client {
-	if m == nil {
-		return nil
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	c := m.client(user)
-	c.held = true
-	m.clients[user] = c
-	return c
-}
-
 // +checklocks:m.mu
-func (m *Manager) client(user string) *Client {
+func (m *Manager) client(user string) *userBuckets {
 	c := m.clients[user]
 	if c == nil {
-		c = &Client{}
+		c = &userBuckets{}
 		m.clients[user] = c
 		m.apply(user, c)
 	}
@@ -306,12 +278,12 @@ func Merge(quotas map[string]float64, changes map[string]*float64) map[string]fl
 
 // apply puts what is in force into the buckets, which go on.
 // +checklocks:m.mu
-func (m *Manager) apply(user string, c *Client) {
+func (m *Manager) apply(user string, c *userBuckets) {
 	now, values := m.clock(), m.effective(user)
 	for kind, key := range keyOf {
 		c.buckets[kind].set(Kind(kind), values[key], now)
 	}
-	if len(values) == 0 && !c.held {
+	if len(values) == 0 {
 		delete(m.clients, user)
 	}
 }

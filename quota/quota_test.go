@@ -26,7 +26,7 @@ func value(v float64) *float64 { return &v }
 func TestDebtIsCarriedOver(t *testing.T) {
 	t.Parallel()
 	m := manager(map[string]map[string]float64{"u": {ProducerByteRate: 1000}})
-	c := m.Client("u")
+	c := m.connect("u")
 	for i, step := range []struct {
 		at, bytes float64
 		want      time.Duration
@@ -47,11 +47,12 @@ func TestDebtIsCarriedOver(t *testing.T) {
 	if c.Charge(Consume, 1e12, at(0)) != 0 || c.Counts(Consume) || !c.Counts(Produce) {
 		t.Error("a quota counts something else")
 	}
-	if got := m.Client("v").Charge(Produce, 1e12, at(0)); got != 0 {
+	if got := m.connect("v").Charge(Produce, 1e12, at(0)); got != 0 {
 		t.Error("a user without quotas is throttled")
 	}
-	var none *Client
-	if none.Charge(Produce, 1, at(0)) != 0 || none.Counts(Produce) || (*Manager)(nil).Client("u") != nil {
+	var none Connection
+	none.Enter(nil, "u", nil, nil)
+	if none.Charge(Produce, 1) != 0 || none.bucket(Produce) != nil {
 		t.Error("nil has quotas")
 	}
 }
@@ -61,7 +62,7 @@ func TestDebtIsCarriedOver(t *testing.T) {
 func TestAverageIsTheQuota(t *testing.T) {
 	t.Parallel()
 	for _, size := range []float64{10, 700, 5000, 50_000} {
-		c := manager(map[string]map[string]float64{"u": {ConsumerByteRate: 1000}}).Client("u")
+		c := manager(map[string]map[string]float64{"u": {ConsumerByteRate: 1000}}).connect("u")
 		now, sum := at(0), 0.0
 		for now.Before(at(1000)) {
 			throttle := c.Charge(Consume, size, now)
@@ -82,7 +83,7 @@ func TestAverageIsTheQuota(t *testing.T) {
 
 func TestRequestPercentage(t *testing.T) {
 	t.Parallel()
-	c := manager(map[string]map[string]float64{"u": {RequestPercentage: 50}}).Client("u")
+	c := manager(map[string]map[string]float64{"u": {RequestPercentage: 50}}).connect("u")
 	if c.Charge(Request, 0.5e9, at(0)) != 0 {
 		t.Error("half a second of a thread is a second's worth")
 	}
@@ -95,7 +96,7 @@ func TestOverrides(t *testing.T) {
 	t.Parallel()
 	resources := map[string]map[string]float64{"u": {ProducerByteRate: 1000, RequestPercentage: 10}}
 	m := manager(resources)
-	c := m.Client("u")
+	c := m.connect("u")
 	c.Charge(Produce, 2000, at(0)) // a debt of one second
 	if err := m.Override("u", map[string]*float64{ProducerByteRate: value(1)}); err != ErrHasResource || m.Effective("u")[ProducerByteRate] != 1000 {
 		t.Errorf("%v: what a resource says is overridden in memory", err)
@@ -142,7 +143,7 @@ func TestOverrides(t *testing.T) {
 // TestContention: many connections of one user share one bucket and lose nothing.
 func TestContention(t *testing.T) {
 	t.Parallel()
-	c := manager(map[string]map[string]float64{"u": {ProducerByteRate: 1000}}).Client("u")
+	c := manager(map[string]map[string]float64{"u": {ProducerByteRate: 1000}}).connect("u")
 	var wait sync.WaitGroup
 	for range 8 {
 		wait.Add(1)
@@ -160,7 +161,7 @@ func TestContention(t *testing.T) {
 }
 
 func TestChargeDoesNotAllocate(t *testing.T) {
-	c := manager(map[string]map[string]float64{"u": {ProducerByteRate: 1}}).Client("u")
+	c := manager(map[string]map[string]float64{"u": {ProducerByteRate: 1}}).connect("u")
 	now := at(0)
 	if n := testing.AllocsPerRun(100, func() { c.Charge(Produce, 1, now); c.Charge(Consume, 1, now) }); n != 0 {
 		t.Errorf("%v allocations", n)
@@ -168,10 +169,28 @@ func TestChargeDoesNotAllocate(t *testing.T) {
 }
 
 func BenchmarkCharge(b *testing.B) {
-	c := manager(map[string]map[string]float64{"u": {ProducerByteRate: 1e9}}).Client("u")
+	c := manager(map[string]map[string]float64{"u": {ProducerByteRate: 1e9}}).connect("u")
 	b.ReportAllocs()
 	now := at(0)
 	for b.Loop() {
 		c.Charge(Produce, 1, now)
 	}
+}
+
+// clocked is a connection whose charges take their time from the test.
+type clocked struct{ connection Connection }
+
+func (m *Manager) connect(user string) *clocked {
+	c := &clocked{}
+	c.connection.Enter(m, user, nil, nil)
+	return c
+}
+
+func (c *clocked) Counts(kind Kind) bool { return c.connection.bucket(kind) != nil }
+
+func (c *clocked) Charge(kind Kind, amount float64, now time.Time) time.Duration {
+	if b := c.connection.bucket(kind); b != nil {
+		return b.charge(amount, now)
+	}
+	return 0
 }

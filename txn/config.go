@@ -25,11 +25,6 @@ type Config struct {
 	Memory *coord.Ledger
 }
 
-// DefaultConfig returns Kafka's defaults; the ports are left to the caller.
-func DefaultConfig() Config {
-	return Config{ExpirationMs: 604_800_000, AbortTimedOutIntervalMs: 10_000, RemoveExpiredIntervalMs: 3_600_000}
-}
-
 // TopicPartition names a partition.
 type TopicPartition struct {
 	Topic     string

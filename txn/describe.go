@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"regexp"
 	"slices"
 
 	"kaas/coord"
@@ -65,7 +64,7 @@ func (m *Machine) DescribeAll(limit int) (open, ended []kmsg.DescribeTransaction
 	return open, ended
 }
 
-// Filter of a listing; empty lists and a nil pattern let everything through.
+// Filter of a listing; empty lists let everything through.
 type Filter struct {
 	ProducerIDs []int64
 	States      []State
@@ -73,7 +72,6 @@ type Filter struct {
 	StatesGiven bool
 	// DurationMs: only what began longer ago; negative: no filter.
 	DurationMs int64
-	Pattern    *regexp.Regexp // matched whole
 }
 
 // StateNamed finds a state by the name that List shows.
@@ -95,7 +93,6 @@ func (m *Machine) List(t *coord.Turn, f Filter, done func(states []kmsg.ListTran
 		case len(f.ProducerIDs) > 0 && !named:
 		case f.StatesGiven && !slices.Contains(f.States, x.state):
 		case f.DurationMs >= 0 && t.WallMs-x.startMs <= f.DurationMs:
-		case f.Pattern != nil && !f.Pattern.MatchString(id):
 		default:
 			states = append(states, kmsg.ListTransactionsResponseTransactionState{TransactionalID: id, ProducerID: x.producerID, TransactionState: x.state.String()})
 		}

@@ -187,11 +187,3 @@ func (s *Session) Principal() string { return s.principal }
 
 // Reauthenticated says whether the connection has begun to authenticate a second time.
 func (s *Session) Reauthenticated() bool { return !s.restarted.IsZero() }
-
-// LifetimeMs is what SaslAuthenticate v1 tells; 0: for ever.
-func (s *Session) LifetimeMs() int64 {
-	if s.principal == "" {
-		return s.mechanisms.MaxReauth.Milliseconds()
-	}
-	return s.lifetimeMs
-}

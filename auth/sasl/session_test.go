@@ -123,7 +123,7 @@ func TestReauthentication(t *testing.T) {
 	now := time.Unix(1000, 0)
 	s := NewSession(mechanisms(t, 10*time.Second))
 	s.Handshake(1, scram.Mechanism, now)
-	if err := login(t, s, "alice", "pw", now); err != nil || s.LifetimeMs() != 10_000 {
+	if err := login(t, s, "alice", "pw", now); err != nil || s.lifetimeMs != 10_000 {
 		t.Fatal(err)
 	}
 	at := func(seconds int) time.Time { return now.Add(time.Duration(seconds) * time.Second) }

@@ -175,9 +175,6 @@ func failureMessage(mechanism string) string {
 	return "Authentication failed during authentication due to invalid credentials with SASL mechanism " + mechanism
 }
 
-// FailureMessage is all that a client of SCRAM-SHA-512 learns.
-func FailureMessage() string { return failureMessage(scram.Mechanism) }
-
 var errLoginTimeout = errors.New("the client did not log in within " + limits.LoginTimeout.String())
 
 // LimitLogin calls expire, on another goroutine, unless the connection logs in within the timeout.

@@ -31,7 +31,7 @@ func TestLargeWindowsAndBlocksTakeTurns(t *testing.T) {
 	var others sync.WaitGroup
 	for _, v := range []View{window, block, window, block} {
 		others.Go(func() {
-			if _, err := v.Recode(nil, LZ4.Encoding(), 8<<20); err != nil {
+			if _, err := v.recode(nil, LZ4.Encoding(), 8<<20); err != nil {
 				t.Error(err)
 			}
 		})

@@ -9,17 +9,6 @@ import (
 // ErrOutputTooLarge is a rewritten batch above Rewrite.MaxBytes.
 var ErrOutputTooLarge = errors.New("batch: the encoded batch exceeds the limit")
 
-// Recode appends the batch to dst with all of its records in another codec; nothing else of it changes but the largest timestamp,
-// if the header did not tell the records' own (Kafka: LogValidator.buildRecordsAndAssignOffsets). maxBytes bounds what decompression may
-// make. A record that can't be decoded is an error, and so is a number of records other than the header's.
-func (v View) Recode(dst []byte, e Encoding, maxBytes int) ([]byte, error) {
-	bounds := Bounds{MaxBytes: max(maxBytes, 1)}
-	if _, err := v.Summarize(bounds); err != nil {
-		return nil, err
-	}
-	return v.Rewrite(dst, Rewrite{Encoding: e, Bounds: bounds})
-}
-
 // Rewrite says how View.Rewrite encodes a batch again.
 type Rewrite struct {
 	Encoding Encoding
@@ -97,4 +86,19 @@ func (v View) seal(codec Compression, records int, maxMs, horizonMs int64) {
 		v[attributesAt+1] |= deleteHorizonBit
 	}
 	v.sum()
+}
+
+// AppendEmpty appends v without records: it stands for its offsets and its producer's last sequence
+// (DefaultRecordBatch.writeEmptyHeader).
+func AppendEmpty(dst []byte, v View) []byte {
+	start := len(dst)
+	dst = append(dst, v[:HeaderBytes]...)
+	out := View(dst[start:])
+	binary.BigEndian.PutUint32(out[lengthAt:], HeaderBytes-LogOverheadBytes)
+	binary.BigEndian.PutUint32(out[recordCountAt:], 0)
+	noTimestamp := int64(NoTimestamp)
+	binary.BigEndian.PutUint64(out[baseTimestampAt:], uint64(noTimestamp))
+	out[attributesAt+1] &^= compressionMask | deleteHorizonBit
+	out.sum()
+	return dst
 }

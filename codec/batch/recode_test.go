@@ -34,7 +34,7 @@ func TestRecodeKeepsAllButTheCodec(t *testing.T) {
 		}
 		before := slices.Clone(sent)
 		for target := None; target <= Zstd; target++ {
-			out, err := View(sent).Recode([]byte("before"), target.Encoding(), testBound)
+			out, err := View(sent).recode([]byte("before"), target.Encoding(), testBound)
 			if err != nil {
 				t.Fatalf("%d to %d: %v", source, target, err)
 			}
@@ -65,7 +65,7 @@ func TestRecodeTellsTheLargestTimestamp(t *testing.T) {
 	t.Parallel()
 	v := sample(t, None, 3)
 	v.SetMaxTimestamp(5)
-	out, err := v.Recode(nil, Gzip.Encoding(), testBound)
+	out, err := v.recode(nil, Gzip.Encoding(), testBound)
 	if err != nil || View(out).MaxTimestamp() != 1002 {
 		t.Fatalf("%d, %v", View(out).MaxTimestamp(), err)
 	}
@@ -78,7 +78,7 @@ func TestRecodeAtEachLevel(t *testing.T) {
 	for codec, levels := range map[Compression][]int{Gzip: {-1, 1, 6, 9, 100}, LZ4: {1, 3, 9, 12, 17, 100}, Zstd: {-131072, -5, 1, 3, 9, 22, 100}} {
 		sizes[codec] = map[int]int{}
 		for _, level := range levels {
-			out, err := v.Recode(nil, Encoding{codec, level}, testBound)
+			out, err := v.recode(nil, Encoding{codec, level}, testBound)
 			if err != nil || !bytes.Equal(plainRecords(t, out), v[HeaderBytes:]) {
 				t.Fatalf("codec %d, level %d: %v", codec, level, err)
 			}
@@ -93,7 +93,7 @@ func TestRecodeAtEachLevel(t *testing.T) {
 func TestRecodeRefuses(t *testing.T) {
 	t.Parallel()
 	compressed := sample(t, Gzip, 500)
-	if _, err := compressed.Recode(nil, None.Encoding(), 1000); !errors.Is(err, ErrTooLarge) {
+	if _, err := compressed.recode(nil, None.Encoding(), 1000); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("more than the bound: %v", err)
 	}
 	more := slices.Clone(compressed)
@@ -104,8 +104,17 @@ func TestRecodeRefuses(t *testing.T) {
 		"a payload that ends early": compressed[:len(compressed)-20], "a payload that is no gzip": append(slices.Clone(compressed[:HeaderBytes]), "no gzip"...),
 		"more records than there are": more, "fewer records than there are": less,
 	} {
-		if out, err := bad.Recode(nil, Zstd.Encoding(), testBound); err == nil {
+		if out, err := bad.recode(nil, Zstd.Encoding(), testBound); err == nil {
 			t.Errorf("%s: %d bytes", name, len(out))
 		}
 	}
+}
+
+// recode checks a batch and rewrites all of its records, as a produce to a topic with a codec does.
+func (v View) recode(dst []byte, e Encoding, maxBytes int) ([]byte, error) {
+	bounds := Bounds{MaxBytes: max(maxBytes, 1)}
+	if _, err := v.Summarize(bounds); err != nil {
+		return nil, err
+	}
+	return v.Rewrite(dst, Rewrite{Encoding: e, Bounds: bounds})
 }

@@ -38,16 +38,15 @@ type Record struct {
 
 // Iterator walks over the records of one batch. It belongs to one goroutine.
 type Iterator struct {
-	view    View
-	rest    []byte // what is not decoded yet
-	plain   []byte // decompressed bytes, owned, recycled by Close; nil for plain batches
-	left    int32
-	last    int32 // offset delta of the record before
-	record  Record
-	encoded []byte
-	err     error
-	closed  bool
-	stream  Scanner // of Stream; not open otherwise
+	view   View
+	rest   []byte // what is not decoded yet
+	plain  []byte // decompressed bytes, owned, recycled by Close; nil for plain batches
+	left   int32
+	last   int32 // offset delta of the record before
+	record Record
+	err    error
+	closed bool
+	stream Scanner // of Stream; not open otherwise
 }
 
 var iterators = sync.Pool{New: func() any { return new(Iterator) }}
@@ -153,7 +152,6 @@ func (i *Iterator) Next() bool {
 		i.err = fmt.Errorf("%w: record length %d, %d bytes are left", ErrCorrupt, length, len(i.rest)-max(n, 0))
 		return false
 	}
-	i.encoded = i.rest[:n+int(length)]
 	if i.err = i.decode(i.rest[n : n+int(length)]); i.err != nil {
 		return false
 	}
@@ -164,9 +162,6 @@ func (i *Iterator) Next() bool {
 
 // Record is the one that Next moved to.
 func (i *Iterator) Record() *Record { return &i.record }
-
-// Encoded is the record that Next moved to as it stands in the batch, with its length.
-func (i *Iterator) Encoded() []byte { return i.encoded }
 
 // Err says why Next returned false; nil at the end.
 func (i *Iterator) Err() error { return i.err }
@@ -183,7 +178,7 @@ func (i *Iterator) Close() {
 		i.plain = nil
 	}
 	clear(i.record.Headers[:cap(i.record.Headers)])
-	i.view, i.rest, i.encoded = nil, nil, nil
+	i.view, i.rest = nil, nil
 	i.record = Record{Headers: i.record.Headers[:0]}
 	iterators.Put(i)
 }

@@ -4,7 +4,6 @@ package filestore
 
 import (
 	"crypto/sha256"
-	"log/slog"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"kaas/internal/service/kinds"
 	"kaas/meta"
+	"kaas/obs"
 )
 
 // siftedDocumentBytes is the largest document that a Sieve parses. A broker that backs itself up
@@ -59,7 +59,7 @@ func (s *Sieve) Foreign(dir string, contents map[string][]byte) map[string]bool 
 
 func placedFiles(dir string, content []byte) (paths []string) {
 	j := &journal{dir: dir, entries: map[resourceKey]*journalEntry{}}
-	j.load(content, slog.New(slog.DiscardHandler)) // the store reports damaged lines
+	j.load(content, obs.Discard()) // the store reports damaged lines
 	for _, entry := range j.entries {
 		paths = append(paths, filepath.Join(dir, entry.Path))
 	}

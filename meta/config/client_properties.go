@@ -14,14 +14,9 @@ var unescapedKeys = []string{
 	"sasl.username", "sasl.password", "sasl.oauthbearer.client.secret", "ssl.ca.location", "ssl.key.location", "ssl.certificate.location",
 }
 
-// ReadClientProperties reads the properties file of a Kafka client and resolves the references to
-// its config providers. Errors never quote a value.
-func ReadClientProperties(path string) (map[string]string, error) {
-	return ReadClientKeys(path, func(string) bool { return true })
-}
-
-// ReadClientKeys is ReadClientProperties for a file that other programs read too. A reference
-// that cannot be resolved is an error only in a key that the caller uses.
+// ReadClientKeys reads the properties file of a Kafka client and resolves the references to its
+// config providers. Other programs read the file too, so a reference that cannot be resolved is an
+// error only in a key that the caller uses. Errors never quote a value.
 func ReadClientKeys(path string, uses func(key string) bool) (map[string]string, error) {
 	properties, err := readProperties(path)
 	if err != nil {

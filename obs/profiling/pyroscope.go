@@ -10,7 +10,6 @@ import (
 
 	"github.com/grafana/pyroscope-go"
 
-	"kaas/internal/base/apilabel"
 	"kaas/internal/base/redact"
 	"kaas/obs"
 )
@@ -104,18 +103,3 @@ func (l *clientLog) Debugf(string, ...any) {}
 func (l *clientLog) Errorf(format string, args ...any) {
 	l.failed.Warn(l.logger, "a profile was not pushed", slog.String("reason", redact.Text(fmt.Sprintf(format, args...))))
 }
-
-// Labels are the goroutine labels of one API, made once.
-type Labels struct{ label apilabel.Label }
-
-// APILabels returns the labels of an API's requests: api=NAME.
-func APILabels(api string) Labels {
-	return Labels{apilabel.New(api)}
-}
-
-// Begin puts the labels on this goroutine; End takes them off. Neither
-// allocates. The goroutine must have no other labels.
-func (l Labels) Begin() { l.label.Begin() }
-
-// End takes the labels off this goroutine.
-func End() { apilabel.End() }

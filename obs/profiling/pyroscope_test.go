@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/pprof/profile"
 
+	"kaas/internal/base/apilabel"
 	"kaas/obs"
 )
 
@@ -95,12 +96,12 @@ func TestPushedProfilesCanBeParsed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	labels, deadline := APILabels("Produce"), time.Now().Add(20*time.Second)
+	labels, deadline := apilabel.New("Produce"), time.Now().Add(20*time.Second)
 	kinds := []string{"samples", "cpu", "alloc_objects", "inuse_space", "goroutine", "contentions", "delay"}
 	for !(r.has(r.apis, "Produce") && r.has(r.types, kinds...)) && time.Now().Before(deadline) {
 		labels.Begin()
 		burn()
-		End()
+		apilabel.End()
 	}
 	if err := stop(); err != nil {
 		t.Error(err)
@@ -144,8 +145,8 @@ func TestServerThatIsAway(t *testing.T) {
 }
 
 func TestLabelsAllocateNothing(t *testing.T) {
-	labels := APILabels("Fetch")
-	if n := testing.AllocsPerRun(100, func() { labels.Begin(); End() }); n != 0 {
+	labels := apilabel.New("Fetch")
+	if n := testing.AllocsPerRun(100, func() { labels.Begin(); apilabel.End() }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

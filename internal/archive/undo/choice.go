@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"kaas/kube/filestore"
 	"kaas/logstore/layout"
 	"kaas/meta"
+	"kaas/obs"
 )
 
 // choice is the topic that is taken from a cut.
@@ -134,7 +134,7 @@ func (c *choice) describe(ctx context.Context, dir string, offsets []meta.Commit
 
 // readResource reads the resources as a broker does, because a status may be only in their journal.
 func (c *choice) readResource(ctx context.Context, dir string) (*meta.KafkaTopic, error) {
-	files, err := filestore.Open(filestore.Options{Dir: filepath.Join(dir, layout.ResourcesName), Logger: slog.New(slog.DiscardHandler), NoNotify: true})
+	files, err := filestore.Open(filestore.Options{Dir: filepath.Join(dir, layout.ResourcesName), Logger: obs.Discard(), NoNotify: true})
 	if err != nil {
 		return nil, err
 	}

@@ -347,16 +347,6 @@ func trim() (kept, dropped int64) {
 	return kept, dropped
 }
 
-// Idle returns the bytes that wait for reuse.
-func Idle() (bytes int64) {
-	for i, c := range allClasses {
-		c.mu.Lock()
-		bytes += int64(c.count) << (smallestShift + i)
-		c.mu.Unlock()
-	}
-	return bytes
-}
-
 // allClasses yields the shared classes and those of the loops' caches, each with its index.
 func allClasses(yield func(int, *class) bool) {
 	for i := range classes {

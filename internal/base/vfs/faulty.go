@@ -1,7 +1,5 @@
 package vfs
 
-import "fmt"
-
 // OpKind is a kind of operation that Faulty can see.
 type OpKind uint8
 
@@ -28,15 +26,6 @@ type Op struct {
 	Offset int64  // of a write or an allocation, or the size of a truncation
 	Len    int    // of a write or an allocation
 }
-
-// ShortWrite is an error that a hook returns to let a write store its first Len bytes and then fail with Err.
-type ShortWrite struct {
-	Len int
-	Err error
-}
-
-func (e *ShortWrite) Error() string { return fmt.Sprintf("after %d bytes: %v", e.Len, e.Err) }
-func (e *ShortWrite) Unwrap() error { return e.Err }
 
 // Faulty is a file system that asks a hook before each operation that changes something. The hook may return an error
 // (injection), wait (delay) or look at the file system below (a crash point). It runs on the caller's goroutine, with no

@@ -90,7 +90,7 @@ func Open(o Options) (*FileLog, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &FileLog{
 		files: files{
-			volume: o.Volume, dir: o.Dir, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), link: o.link,
+			volume: o.Volume, dir: o.Dir, logger: cmp.Or(o.Logger, obs.Discard()), link: o.link,
 			interval: cmp.Or(o.interval, assignmentSnapshotInterval), block: vfs.AlignedBytes(uncached.BlockBytes),
 			reopens: !uncached.Tested(o.Dir), onCephFS: vfs.OnCephFS(o.Dir),
 		},

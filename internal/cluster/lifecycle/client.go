@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"path/filepath"
 	"time"
 
@@ -12,11 +11,12 @@ import (
 	"kaas/internal/cluster/sharedvolume"
 	"kaas/internal/service/trash"
 	"kaas/logstore/layout"
+	"kaas/obs"
 )
 
 // WithTrash calls use with the trash of these log directories.
 func WithTrash(logDirs []string, use func(trash.Client) error) error {
-	pool, err := sharedvolume.Attach(logDirs, slog.New(slog.DiscardHandler))
+	pool, err := sharedvolume.Attach(logDirs, obs.Discard())
 	if err != nil {
 		return err
 	}

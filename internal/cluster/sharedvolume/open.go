@@ -55,7 +55,7 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() {
-	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.Logger = cmp.Or(o.Logger, obs.Discard())
 	o.fs = cmp.Or(o.fs, vfs.OS)
 	o.lockWait = cmp.Or(o.lockWait, volumeLockWait)
 	o.migrationTimeout = cmp.Or(o.migrationTimeout, migrationTimeout)

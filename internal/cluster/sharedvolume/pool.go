@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"kaas/internal/base/absence"
@@ -130,17 +129,6 @@ func namesOf(volumes []Volume) (names []string) {
 		names = append(names, v.Name)
 	}
 	return names
-}
-
-// VolumeOf returns the volume on which a path lies.
-func (p *Pool) VolumeOf(path string) (found Volume, ok bool) {
-	path = filepath.Clean(path) + "/"
-	for _, v := range p.volumes { // one may be mounted below another
-		if strings.HasPrefix(path, v.Path+"/") && len(v.Path) > len(found.Path) {
-			found, ok = v, true
-		}
-	}
-	return found, ok
 }
 
 // PeerKey returns the cluster's secret of 32 random bytes.

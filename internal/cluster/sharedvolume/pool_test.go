@@ -127,9 +127,6 @@ func TestSimultaneousFirstStart(t *testing.T) {
 			t.Errorf("broker %d has the volumes %v of %v", node, names, p.Log().Current().Volumes)
 		}
 	}
-	if v, _ := pools[0].VolumeOf(a + "/2/kafka/incarnations/1"); v.Name != "kafka.2" {
-		t.Errorf("VolumeOf gives %+v", v)
-	}
 }
 
 func TestMissingVolumeIsWaitedFor(t *testing.T) {

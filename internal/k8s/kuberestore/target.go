@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/obs"
 )
 
 const (
@@ -77,7 +77,7 @@ func (id identity) String() string { return fmt.Sprintf("%s %q", id.kind, id.nam
 
 // withStore calls use with the cluster's present resources.
 func (t *Target) withStore(ctx context.Context, use func(meta.ResourceStore, map[identity]meta.Object) error) (err error) {
-	store, err := kubestore.Open(kubestore.Options{Client: t.Client, Config: t.Config, Logger: slog.New(slog.DiscardHandler)})
+	store, err := kubestore.Open(kubestore.Options{Client: t.Client, Config: t.Config, Logger: obs.Discard()})
 	if err != nil {
 		return err
 	}

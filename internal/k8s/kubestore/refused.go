@@ -14,6 +14,7 @@ import (
 	"kaas/internal/service/kinds"
 	"kaas/internal/service/listwatch"
 	"kaas/meta"
+	"kaas/obs"
 )
 
 // A resource that kubernetes.namespace.prefixes refuses does not exist for a Store, so nothing that
@@ -25,7 +26,7 @@ func (s *Store) Refused() *Store {
 	if s.scope.rule == nil {
 		return nil
 	}
-	refused := &Store{api: s.api, config: s.config, logger: slog.New(slog.DiscardHandler), scope: s.scope} // s logs the same
+	refused := &Store{api: s.api, config: s.config, logger: obs.Discard(), scope: s.scope} // s logs the same
 	refused.scope.onlyRefused = true
 	refused.init()
 	return refused

@@ -48,7 +48,7 @@ func startEventSource(ctx context.Context, store meta.ResourceStore, locate func
 	}
 	// Each optional kind may be missing by itself. The store logs that.
 	for _, kind := range optionalKinds() {
-		s.newLoop(store, slog.New(slog.DiscardHandler), kind).StartInBackground()
+		s.newLoop(store, obs.Discard(), kind).StartInBackground()
 	}
 	return s, nil
 }

@@ -8,6 +8,7 @@ import (
 	"kaas/internal/k8s/userkeys"
 	"kaas/internal/service/kinds"
 	"kaas/meta"
+	"kaas/obs"
 )
 
 // reportRefusals gives the resources of a kubestore.Store.Refused their status, their Events and their
@@ -15,7 +16,7 @@ import (
 func reportRefusals(refused *kubestore.Store, events *eventSource, logger *slog.Logger) (stop func()) {
 	source := &eventSource{locate: events.locate, report: events.report, seen: map[string]readiness{}}
 	for _, kind := range kinds.Where(func(k kinds.Kind) bool { return k.Scope == kinds.WatchedNamespaces }) {
-		source.newLoop(refused, slog.New(slog.DiscardHandler), kind).StartInBackground()
+		source.newLoop(refused, obs.Discard(), kind).StartInBackground()
 	}
 	events.refused = source
 	always := func() bool { return true }

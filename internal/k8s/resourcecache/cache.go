@@ -212,7 +212,7 @@ func (c *Cache) newLoop(kind meta.Kind) *listwatch.Loop {
 	var rest pace.Rest
 	loop := listwatch.New(listwatch.Options{
 		Store: listObserver{c.options.Upstream, c}, Kinds: []meta.Kind{kind},
-		Logger:   slog.New(slog.DiscardHandler), // listObserver logs
+		Logger:   obs.Discard(), // listObserver logs
 		MaxBatch: limits.ResourceBatch, MaxBackoff: limits.ResourceCacheRetry,
 		Sync: func(_ context.Context, objects []meta.Object) { c.sync(kind, objects) },
 		Apply: func(ctx context.Context, batch iter.Seq[meta.Event]) {

@@ -3,7 +3,6 @@ package capacity
 import (
 	"context"
 	"iter"
-	"log/slog"
 	"slices"
 	"sync"
 
@@ -11,6 +10,7 @@ import (
 	"kaas/internal/service/kinds"
 	"kaas/internal/service/listwatch"
 	"kaas/meta"
+	"kaas/obs"
 )
 
 // Follow counts the resources of a store and the topics of the images until stop is called. The
@@ -29,7 +29,7 @@ func (l *Ledger) Follow(ctx context.Context, store meta.ResourceStore, remote bo
 		w := &watcher{ledger: l, remote: remote}
 		loop := listwatch.New(listwatch.Options{
 			Store: store, Kinds: group, Sync: w.sync, Apply: w.apply, MinBackoff: limits.ReconcileRetry,
-			Logger: slog.New(slog.DiscardHandler), // the store's other watchers log the same failures
+			Logger: obs.Discard(), // the store's other watchers log the same failures
 		})
 		loops = append(loops, loop)
 		if remote {

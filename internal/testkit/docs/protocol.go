@@ -25,11 +25,10 @@ func sortedAPIs(apis []codec.API) []codec.API {
 }
 
 func versions(api codec.API) string {
-	from := max(api.MinVersion, api.MinServed)
-	if from == api.MaxVersion {
-		return fmt.Sprintf("v%d", from)
+	if api.MinVersion == api.MaxVersion {
+		return fmt.Sprintf("v%d", api.MinVersion)
 	}
-	return fmt.Sprintf("v%d–v%d", from, api.MaxVersion)
+	return fmt.Sprintf("v%d–v%d", api.MinVersion, api.MaxVersion)
 }
 
 func class(c codec.Class) string {

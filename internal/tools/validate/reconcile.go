@@ -3,7 +3,6 @@ package validate
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/obs"
 )
 
 // reconcile reports each resource that would not become Ready.
@@ -35,7 +35,7 @@ func (c *checker) reconcile(ctx context.Context, resources []resource) error {
 		}
 	}()
 	all := reconcilers.Set{
-		Store: store, Config: cfg, Logger: slog.New(slog.DiscardHandler), AllBrokers: true, UnknownBroker: len(c.configs) != 1,
+		Store: store, Config: cfg, Logger: obs.Discard(), AllBrokers: true, UnknownBroker: len(c.configs) != 1,
 		Started: func(_ meta.Kind, stop func()) { stops = append(stops, stop) },
 	}
 	if err := all.StartAll(ctx); err != nil {

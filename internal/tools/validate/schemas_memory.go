@@ -2,10 +2,10 @@ package validate
 
 import (
 	"context"
-	"log/slog"
 
 	"kaas/internal/registry/service"
 	"kaas/internal/registry/state"
+	"kaas/obs"
 )
 
 // memoryRegistry is the broker's registry on a log that keeps only its image. It is for one goroutine.
@@ -24,7 +24,7 @@ func (r *memoryRegistry) fork() *memoryRegistry {
 
 func (r *memoryRegistry) apply(ctx context.Context, m service.Manifest) (service.Registered, error) {
 	if r.service == nil {
-		r.service = service.New(service.Options{Log: r, Logger: slog.New(slog.DiscardHandler)})
+		r.service = service.New(service.Options{Log: r, Logger: obs.Discard()})
 	}
 	return r.service.ApplyManifest(ctx, m)
 }

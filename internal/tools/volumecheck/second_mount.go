@@ -3,7 +3,6 @@ package volumecheck
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
@@ -11,6 +10,7 @@ import (
 	"kaas/internal/base/uncached"
 	"kaas/internal/base/vfs"
 	"kaas/internal/cluster/fenceproof"
+	"kaas/obs"
 )
 
 const fenceCheckName = "fence"
@@ -39,7 +39,7 @@ func (v *volume) proveFence(ctx context.Context) (string, error) {
 		return "", warning{fmt.Errorf("%q and %q are not two clients of a network volume, so they "+
 			"prove nothing; mount it a second time (NFS: with nosharecache)", v.path, v.second)}
 	}
-	logger := slog.New(slog.DiscardHandler)
+	logger := obs.Discard()
 	first := fenceproof.NewMount(uncached.At(v.fs, v.path), v.path, logger)
 	second := fenceproof.NewMount(secondFiles, v.second, logger)
 	err = fenceproof.Prove(ctx, scratch,

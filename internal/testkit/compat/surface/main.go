@@ -62,7 +62,7 @@ func metrics() {
 
 func apiVersions() {
 	for _, api := range slices.Concat((&broker.Broker{}).APIs(), (&admin.Admin{}).APIs()) {
-		for version := max(api.MinVersion, api.MinServed); version <= api.MaxVersion; version++ {
+		for version := api.MinVersion; version <= api.MaxVersion; version++ {
 			fmt.Println("api", api.Key, "version", version)
 		}
 	}
