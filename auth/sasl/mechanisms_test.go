@@ -137,8 +137,8 @@ func TestSessionEndsWithItsToken(t *testing.T) {
 		m := allMechanisms(t)
 		m.MaxReauthOf = map[string]time.Duration{MechanismOAuthBearer: maxReauth}
 		s, end := begin(t, m, MechanismOAuthBearer), epoch.Add(want)
-		if _, done, err := s.Authenticate(bearer("ok.a"), epoch); !done || s.lifetimeMs != want.Milliseconds() {
-			t.Fatal(maxReauth, s.lifetimeMs, err)
+		if r := s.send(bearer("ok.a"), epoch); !r.Done || r.LifetimeMs != want.Milliseconds() {
+			t.Fatal(maxReauth, r.LifetimeMs, r.Err)
 		}
 		if s.Check(0, end) != nil || s.Check(0, end.Add(time.Millisecond)) == nil {
 			t.Error(maxReauth, "the session ends at the wrong time")

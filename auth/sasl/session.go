@@ -73,13 +73,12 @@ type Session struct {
 	mechanisms *Mechanisms
 	phase      phase
 	// raw: the handshake was v0, tokens travel as frames without a header.
-	raw        bool
-	mechanism  string
-	exchange   exchange
-	lifetimeMs int64
-	principal  string
-	expires    time.Time // zero: never
-	restarted  time.Time // when it last began to authenticate again
+	raw       bool
+	mechanism string
+	exchange  exchange
+	principal string
+	expires   time.Time // zero: never
+	restarted time.Time // when it last began to authenticate again
 	// deadline ends a connection that does not log in, and cancel its verification.
 	deadline *time.Timer
 	cancel   *context.CancelFunc

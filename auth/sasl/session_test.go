@@ -32,24 +32,30 @@ func mechanisms(t testing.TB, maxReauth time.Duration) *Mechanisms {
 // login runs franz-go's client against a session whose handshake is done.
 func login(t testing.TB, s *Session, user, password string, now time.Time) error {
 	t.Helper()
+	return loginResult(t, s, user, password, now).Err
+}
+
+// loginResult returns the result of the last message of a SCRAM login.
+func loginResult(t testing.TB, s *Session, user, password string, now time.Time) Result {
+	t.Helper()
 	session, token, err := client.Auth{User: user, Pass: password}.AsSha512Mechanism().Authenticate(context.Background(), "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for {
-		answer, done, err := s.Authenticate(token, now)
-		if err != nil {
-			return err
+		r := s.send(token, now)
+		if r.Err != nil {
+			return r
 		}
-		over, next, err := session.Challenge(answer)
+		over, next, err := session.Challenge(r.Answer)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if over != done {
-			t.Fatalf("client says done: %v, broker: %v", over, done)
+		if over != r.Done {
+			t.Fatalf("client says done: %v, broker: %v", over, r.Done)
 		}
-		if done {
-			return nil
+		if r.Done {
+			return r
 		}
 		token = next
 	}
@@ -123,8 +129,8 @@ func TestReauthentication(t *testing.T) {
 	now := time.Unix(1000, 0)
 	s := NewSession(mechanisms(t, 10*time.Second))
 	s.Handshake(1, scram.Mechanism, now)
-	if err := login(t, s, "alice", "pw", now); err != nil || s.lifetimeMs != 10_000 {
-		t.Fatal(err)
+	if r := loginResult(t, s, "alice", "pw", now); r.Err != nil || r.LifetimeMs != 10_000 {
+		t.Fatal(r.Err, r.LifetimeMs)
 	}
 	at := func(seconds int) time.Time { return now.Add(time.Duration(seconds) * time.Second) }
 	if s.Check(0, at(10)) != nil || s.Check(0, at(11)) == nil || s.Check(36, at(11)) == nil {
@@ -178,4 +184,19 @@ func FuzzSession(f *testing.F) {
 			}
 		}
 	})
+}
+
+// send gives the session one message, and waits for the result.
+func (s *Session) send(token []byte, now time.Time) Result {
+	results := make(chan Result, 1)
+	s.Step(token, now, func(r Result) { results <- r })
+	r := <-results
+	s.Settle()
+	return r
+}
+
+// Authenticate is send for tests that do not look at the lifetime.
+func (s *Session) Authenticate(token []byte, now time.Time) (answer []byte, done bool, err error) {
+	r := s.send(token, now)
+	return r.Answer, r.Done, r.Err
 }

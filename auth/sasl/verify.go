@@ -90,21 +90,11 @@ func (s *Session) settle() (done bool) {
 	case v.Err != nil:
 		s.phase, s.exchange = failed, nil
 	case v.Done:
-		s.phase, s.exchange, s.principal, s.expires, s.lifetimeMs = authenticated, nil, v.principal, v.expires, v.LifetimeMs
+		s.phase, s.exchange, s.principal, s.expires = authenticated, nil, v.principal, v.expires
 	case v.next != nil:
 		s.phase, s.exchange = exchanging, v.next
 	}
 	return v.Done
-}
-
-// Authenticate is Step and Settle for a caller that may block. done: the connection is
-// authenticated as Principal. An error means that it never will be: answer it and close.
-func (s *Session) Authenticate(token []byte, now time.Time) (answer []byte, done bool, err error) {
-	results := make(chan Result, 1)
-	s.Step(token, now, func(r Result) { results <- r })
-	r := <-results
-	s.Settle()
-	return r.Answer, r.Done, r.Err
 }
 
 func (s *Session) step(message []byte) outcome {
