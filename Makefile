@@ -85,8 +85,8 @@ shared-writes:
 	internal/testkit/sharedwrites/run $(TEST) -v $(TESTFLAGS)
 
 # All that can be checked without running a broker, the quickest first.
-## Checks: help, workflows, scripts, repository, lint and gosec
-check: help workflows scripts repository lint gosec
+## Checks: help, workflows, scripts, repository, lint, deadcode and gosec
+check: help workflows scripts repository lint deadcode gosec
 
 .PHONY: scripts
 ## Checks: shellcheck on the scripts of the test image and of shared-writes
