@@ -36,20 +36,18 @@ import (
 func (a *Admin) createTopicsAPI() codec.API {
 	return codec.API{
 		Key: 19, Name: "CreateTopics", MinVersion: 0, MaxVersion: 7, Class: codec.Pool,
-		Handle: a.createTopics, Refuse: refuseCreateTopics,
+		Handle: codec.Decoded(a.createTopics), Refuse: refusing(refuseCreateTopics),
 		Note: "each topic becomes a KafkaTopic resource; the response waits until the topic is served",
 	}
 }
 
-func refuseCreateTopics(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrCreateTopicsRequest(), func(request *kmsg.CreateTopicsRequest, response *kmsg.CreateTopicsResponse) {
-		response.ThrottleMillis = throttleMs
-		for i := range request.Topics {
-			topic := newTopicResult(request.Topics[i].Topic)
-			topic.ErrorCode = errorCode
-			response.Topics = append(response.Topics, topic)
-		}
-	})
+func refuseCreateTopics(request *kmsg.CreateTopicsRequest, response *kmsg.CreateTopicsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis = throttleMs
+	for i := range request.Topics {
+		topic := newTopicResult(request.Topics[i].Topic)
+		topic.ErrorCode = errorCode
+		response.Topics = append(response.Topics, topic)
+	}
 }
 
 // newTopic is one topic of a request on its way through the checks.
@@ -67,12 +65,7 @@ func (a *Admin) resourceOf(t *newTopic) *meta.KafkaTopic {
 	return a.newTopicResource(t.request.Topic, t.partitions, t.overrides)
 }
 
-func (a *Admin) createTopics(r *codec.Request) {
-	request := kmsg.NewPtrCreateTopicsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) createTopics(r *codec.Request, request *kmsg.CreateTopicsRequest) {
 	ctx, cancel := a.deadline(r, request.TimeoutMillis)
 	defer cancel()
 	r.Respond(a.createRequested(ctx, r, request))

@@ -29,17 +29,15 @@ import (
 func (a *Admin) deleteRecordsAPI() codec.API {
 	return codec.API{
 		Key: 21, Name: "DeleteRecords", MinVersion: 0, MaxVersion: 2, Class: codec.Pool,
-		Handle: a.deleteRecords, Refuse: refuseDeleteRecords,
+		Handle: codec.Decoded(a.deleteRecords), Refuse: refusing(refuseDeleteRecords),
 		Note: "moves the log start offset",
 	}
 }
 
-func refuseDeleteRecords(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrDeleteRecordsRequest(), func(request *kmsg.DeleteRecordsRequest, response *kmsg.DeleteRecordsResponse) {
-		response.ThrottleMillis = throttleMs
-		eachDeletion(request, response, func(string, *kmsg.DeleteRecordsRequestTopicPartition) (int64, *failure) {
-			return -1, &failure{code: kerr.TypedErrorForCode(errorCode)}
-		})
+func refuseDeleteRecords(request *kmsg.DeleteRecordsRequest, response *kmsg.DeleteRecordsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis = throttleMs
+	eachDeletion(request, response, func(string, *kmsg.DeleteRecordsRequestTopicPartition) (int64, *failure) {
+		return -1, &failure{code: kerr.TypedErrorForCode(errorCode)}
 	})
 }
 
@@ -81,12 +79,7 @@ func eachDeletion(request *kmsg.DeleteRecordsRequest, response *kmsg.DeleteRecor
 	}
 }
 
-func (a *Admin) deleteRecords(r *codec.Request) {
-	request := kmsg.NewPtrDeleteRecordsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) deleteRecords(r *codec.Request, request *kmsg.DeleteRecordsRequest) {
 	response := request.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	eachDeletion(request, response, func(topic string, partition *kmsg.DeleteRecordsRequestTopicPartition) (int64, *failure) {
 		return a.deleteBefore(r, topic, partition)

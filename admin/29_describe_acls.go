@@ -19,24 +19,17 @@ import (
 func (a *Admin) describeACLsAPI() codec.API {
 	return codec.API{
 		Key: 29, Name: "DescribeAcls", MinVersion: 0, MaxVersion: 3, Class: codec.Pool,
-		Handle: a.describeACLs, Refuse: refuseDescribeACLs,
+		Handle: codec.Decoded(a.describeACLs), Refuse: refusing(refuseDescribeACLs),
 		EstimateBytes: a.estimateBindings,
 		Note:          "the ACLs in effect, from all KafkaUsers; empty in dev mode",
 	}
 }
 
-func refuseDescribeACLs(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrDescribeACLsRequest(), func(request *kmsg.DescribeACLsRequest, response *kmsg.DescribeACLsResponse) {
-		response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
-	})
+func refuseDescribeACLs(_ *kmsg.DescribeACLsRequest, response *kmsg.DescribeACLsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
 }
 
-func (a *Admin) describeACLs(r *codec.Request) {
-	request := kmsg.NewPtrDescribeACLsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) describeACLs(r *codec.Request, request *kmsg.DescribeACLsRequest) {
 	response := request.ResponseKind().(*kmsg.DescribeACLsResponse)
 	problem := a.aclsDenied(r, auth.OperationDescribe)
 	var filter *auth.Filter

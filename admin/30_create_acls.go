@@ -27,17 +27,12 @@ import (
 func (a *Admin) createACLsAPI() codec.API {
 	return codec.API{
 		Key: 30, Name: "CreateAcls", MinVersion: 0, MaxVersion: 3, Class: codec.Pool,
-		Handle: a.createACLs, Refuse: refuseCreateACLs,
+		Handle: codec.Decoded(a.createACLs), Refuse: codec.DecodedRefusal(refuseCreateACLs),
 		Note: "adds to spec.authorization.acls of a KafkaUser, which admin.compatibility=kafka creates if needed",
 	}
 }
 
-func refuseCreateACLs(r *codec.Request, errorCode int16, throttleMs int32) {
-	request := kmsg.NewPtrCreateACLsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func refuseCreateACLs(r *codec.Request, request *kmsg.CreateACLsRequest, errorCode int16, throttleMs int32) {
 	respondCreateACLs(r, request, throttleMs, func(int) *failure { return &failure{code: kerr.TypedErrorForCode(errorCode)} })
 }
 
@@ -57,12 +52,7 @@ func respondCreateACLs(r *codec.Request, request *kmsg.CreateACLsRequest, thrott
 	r.Respond(response)
 }
 
-func (a *Admin) createACLs(r *codec.Request) {
-	request := kmsg.NewPtrCreateACLsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) createACLs(r *codec.Request, request *kmsg.CreateACLsRequest) {
 	if problem := a.aclsDenied(r, auth.OperationAlter); problem != nil {
 		respondCreateACLs(r, request, 0, func(int) *failure { return problem })
 		return

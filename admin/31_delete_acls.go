@@ -23,18 +23,13 @@ import (
 func (a *Admin) deleteACLsAPI() codec.API {
 	return codec.API{
 		Key: 31, Name: "DeleteAcls", MinVersion: 0, MaxVersion: 3, Class: codec.Pool,
-		Handle: a.deleteACLs, Refuse: refuseDeleteACLs,
+		Handle: codec.Decoded(a.deleteACLs), Refuse: codec.DecodedRefusal(refuseDeleteACLs),
 		EstimateBytes: a.estimateBindings,
 		Note:          "removes from spec.authorization.acls",
 	}
 }
 
-func refuseDeleteACLs(r *codec.Request, errorCode int16, throttleMs int32) {
-	request := kmsg.NewPtrDeleteACLsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func refuseDeleteACLs(r *codec.Request, request *kmsg.DeleteACLsRequest, errorCode int16, throttleMs int32) {
 	failAllFilters(r, request, &failure{code: kerr.TypedErrorForCode(errorCode)}, throttleMs)
 }
 
@@ -55,12 +50,7 @@ type removal struct {
 	problem *failure
 }
 
-func (a *Admin) deleteACLs(r *codec.Request) {
-	request := kmsg.NewPtrDeleteACLsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) deleteACLs(r *codec.Request, request *kmsg.DeleteACLsRequest) {
 	if problem := a.aclsDenied(r, auth.OperationAlter); problem != nil {
 		failAllFilters(r, request, problem, 0)
 		return

@@ -31,26 +31,19 @@ import (
 func (a *Admin) describeConfigsAPI() codec.API {
 	return codec.API{
 		Key: 32, Name: "DescribeConfigs", MinVersion: 0, MaxVersion: 4, Class: codec.Pool,
-		Handle: a.describeConfigs, Refuse: refuseDescribeConfigs,
+		Handle: codec.Decoded(a.describeConfigs), Refuse: refusing(refuseDescribeConfigs),
 		Note: "topics, this broker, its log level, groups, client metrics",
 	}
 }
 
-func refuseDescribeConfigs(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrDescribeConfigsRequest(), func(request *kmsg.DescribeConfigsRequest, response *kmsg.DescribeConfigsResponse) {
-		response.ThrottleMillis = throttleMs
-		for i := range request.Resources {
-			response.Resources = append(response.Resources, describedResource(&request.Resources[i], &failure{code: kerr.TypedErrorForCode(errorCode)}))
-		}
-	})
+func refuseDescribeConfigs(request *kmsg.DescribeConfigsRequest, response *kmsg.DescribeConfigsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis = throttleMs
+	for i := range request.Resources {
+		response.Resources = append(response.Resources, describedResource(&request.Resources[i], &failure{code: kerr.TypedErrorForCode(errorCode)}))
+	}
 }
 
-func (a *Admin) describeConfigs(r *codec.Request) {
-	request := kmsg.NewPtrDescribeConfigsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) describeConfigs(r *codec.Request, request *kmsg.DescribeConfigsRequest) {
 	response := request.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	shared := map[string][]kmsg.DescribeConfigsResponseResourceConfig{}
 	for i := 0; i < len(request.Resources) && !r.AnswerRefused(); i++ {

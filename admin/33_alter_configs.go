@@ -20,29 +20,22 @@ import (
 func (a *Admin) alterConfigsAPI() codec.API {
 	return codec.API{
 		Key: 33, Name: "AlterConfigs", MinVersion: 0, MaxVersion: 2, Class: codec.Pool,
-		Handle: a.alterConfigs, Refuse: refuseAlterConfigs,
+		Handle: codec.Decoded(a.alterConfigs), Refuse: refusing(refuseAlterConfigs),
 		Note: "replaces all overrides of a topic, all dynamic values of a broker",
 	}
 }
 
-func refuseAlterConfigs(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrAlterConfigsRequest(), func(request *kmsg.AlterConfigsRequest, response *kmsg.AlterConfigsResponse) {
-		response.ThrottleMillis = throttleMs
-		for i := range request.Resources {
-			result := kmsg.NewAlterConfigsResponseResource()
-			result.ResourceType, result.ResourceName = request.Resources[i].ResourceType, request.Resources[i].ResourceName
-			result.ErrorCode = errorCode
-			response.Resources = append(response.Resources, result)
-		}
-	})
+func refuseAlterConfigs(request *kmsg.AlterConfigsRequest, response *kmsg.AlterConfigsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis = throttleMs
+	for i := range request.Resources {
+		result := kmsg.NewAlterConfigsResponseResource()
+		result.ResourceType, result.ResourceName = request.Resources[i].ResourceType, request.Resources[i].ResourceName
+		result.ErrorCode = errorCode
+		response.Resources = append(response.Resources, result)
+	}
 }
 
-func (a *Admin) alterConfigs(r *codec.Request) {
-	request := kmsg.NewPtrAlterConfigsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) alterConfigs(r *codec.Request, request *kmsg.AlterConfigsRequest) {
 	type identity struct {
 		kind kmsg.ConfigResourceType
 		name string

@@ -28,7 +28,7 @@ import (
 func (a *Admin) describeLogDirsAPI() codec.API {
 	return codec.API{
 		Key: 35, Name: "DescribeLogDirs", MinVersion: 1, MaxVersion: 5, Class: codec.Pool,
-		Handle: a.describeLogDirs, Refuse: refuseDescribeLogDirs,
+		Handle: codec.Decoded(a.describeLogDirs), Refuse: refusing(refuseDescribeLogDirs),
 		Note: "data directories, partition sizes, free space",
 	}
 }
@@ -36,18 +36,11 @@ func (a *Admin) describeLogDirsAPI() codec.API {
 // logDirPartitionBytes is what a partition takes on its way into a response.
 const logDirPartitionBytes = 192
 
-func refuseDescribeLogDirs(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrDescribeLogDirsRequest(), func(request *kmsg.DescribeLogDirsRequest, response *kmsg.DescribeLogDirsResponse) {
-		response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
-	})
+func refuseDescribeLogDirs(_ *kmsg.DescribeLogDirsRequest, response *kmsg.DescribeLogDirsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
 }
 
-func (a *Admin) describeLogDirs(r *codec.Request) {
-	request := kmsg.NewPtrDescribeLogDirsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) describeLogDirs(r *codec.Request, request *kmsg.DescribeLogDirsRequest) {
 	response := request.ResponseKind().(*kmsg.DescribeLogDirsResponse)
 	if !a.allowedCluster(r, auth.OperationDescribe) {
 		response.ErrorCode = kerr.ClusterAuthorizationFailed.Code

@@ -29,28 +29,21 @@ import (
 func (a *Admin) createPartitionsAPI() codec.API {
 	return codec.API{
 		Key: 37, Name: "CreatePartitions", MinVersion: 0, MaxVersion: 3, Class: codec.Pool,
-		Handle: a.createPartitions, Refuse: refuseCreatePartitions,
+		Handle: codec.Decoded(a.createPartitions), Refuse: refusing(refuseCreatePartitions),
 		Note: "raises spec.partitions; internal topics are refused",
 	}
 }
 
-func refuseCreatePartitions(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrCreatePartitionsRequest(), func(request *kmsg.CreatePartitionsRequest, response *kmsg.CreatePartitionsResponse) {
-		response.ThrottleMillis = throttleMs
-		for i := range request.Topics {
-			topic := kmsg.NewCreatePartitionsResponseTopic()
-			topic.Topic, topic.ErrorCode = request.Topics[i].Topic, errorCode
-			response.Topics = append(response.Topics, topic)
-		}
-	})
+func refuseCreatePartitions(request *kmsg.CreatePartitionsRequest, response *kmsg.CreatePartitionsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis = throttleMs
+	for i := range request.Topics {
+		topic := kmsg.NewCreatePartitionsResponseTopic()
+		topic.Topic, topic.ErrorCode = request.Topics[i].Topic, errorCode
+		response.Topics = append(response.Topics, topic)
+	}
 }
 
-func (a *Admin) createPartitions(r *codec.Request) {
-	request := kmsg.NewPtrCreatePartitionsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) createPartitions(r *codec.Request, request *kmsg.CreatePartitionsRequest) {
 	r.Respond(a.growRequested(r, request))
 }
 

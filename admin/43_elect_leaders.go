@@ -27,17 +27,12 @@ import (
 func (a *Admin) electLeadersAPI() codec.API {
 	return codec.API{
 		Key: 43, Name: "ElectLeaders", MinVersion: 0, MaxVersion: 2, Class: codec.Pool,
-		Handle: a.electLeaders, Refuse: refuseElectLeaders,
+		Handle: codec.Decoded(a.electLeaders), Refuse: codec.DecodedRefusal(refuseElectLeaders),
 		Note: "moves partitions back to their preferred broker in cluster mode",
 	}
 }
 
-func refuseElectLeaders(r *codec.Request, errorCode int16, throttleMs int32) {
-	request := kmsg.NewPtrElectLeadersRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func refuseElectLeaders(r *codec.Request, request *kmsg.ElectLeadersRequest, errorCode int16, throttleMs int32) {
 	response := electedLeaders(request, func(string, int32) *failure { return &failure{code: kerr.TypedErrorForCode(errorCode)} })
 	response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
 	r.Respond(response)
@@ -61,12 +56,7 @@ func electedLeaders(request *kmsg.ElectLeadersRequest, result func(topic string,
 	return response
 }
 
-func (a *Admin) electLeaders(r *codec.Request) {
-	request := kmsg.NewPtrElectLeadersRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) electLeaders(r *codec.Request, request *kmsg.ElectLeadersRequest) {
 	var whole *failure
 	switch {
 	case !a.allowedCluster(r, auth.OperationAlter):

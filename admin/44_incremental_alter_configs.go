@@ -28,29 +28,22 @@ import (
 func (a *Admin) incrementalAlterConfigsAPI() codec.API {
 	return codec.API{
 		Key: 44, Name: "IncrementalAlterConfigs", MinVersion: 0, MaxVersion: 1, Class: codec.Pool,
-		Handle: a.incrementalAlterConfigs, Refuse: refuseIncrementalAlterConfigs,
+		Handle: codec.Decoded(a.incrementalAlterConfigs), Refuse: refusing(refuseIncrementalAlterConfigs),
 		Note: "one merge patch of spec.config per topic or broker; the log level",
 	}
 }
 
-func refuseIncrementalAlterConfigs(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrIncrementalAlterConfigsRequest(), func(request *kmsg.IncrementalAlterConfigsRequest, response *kmsg.IncrementalAlterConfigsResponse) {
-		response.ThrottleMillis = throttleMs
-		for i := range request.Resources {
-			result := kmsg.NewIncrementalAlterConfigsResponseResource()
-			result.ResourceType, result.ResourceName = request.Resources[i].ResourceType, request.Resources[i].ResourceName
-			result.ErrorCode = errorCode
-			response.Resources = append(response.Resources, result)
-		}
-	})
+func refuseIncrementalAlterConfigs(request *kmsg.IncrementalAlterConfigsRequest, response *kmsg.IncrementalAlterConfigsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis = throttleMs
+	for i := range request.Resources {
+		result := kmsg.NewIncrementalAlterConfigsResponseResource()
+		result.ResourceType, result.ResourceName = request.Resources[i].ResourceType, request.Resources[i].ResourceName
+		result.ErrorCode = errorCode
+		response.Resources = append(response.Resources, result)
+	}
 }
 
-func (a *Admin) incrementalAlterConfigs(r *codec.Request) {
-	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) incrementalAlterConfigs(r *codec.Request, request *kmsg.IncrementalAlterConfigsRequest) {
 	type identity struct {
 		kind kmsg.ConfigResourceType
 		name string

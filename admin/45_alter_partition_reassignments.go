@@ -19,23 +19,16 @@ import (
 func (a *Admin) alterPartitionReassignmentsAPI() codec.API {
 	return codec.API{
 		Key: 45, Name: "AlterPartitionReassignments", MinVersion: 0, MaxVersion: 1, Class: codec.Pool,
-		Handle: a.alterPartitionReassignments, Refuse: refuseAlterPartitionReassignments,
+		Handle: codec.Decoded(a.alterPartitionReassignments), Refuse: refusing(refuseAlterPartitionReassignments),
 		Note: "moves leadership in cluster mode; one replica per partition",
 	}
 }
 
-func refuseAlterPartitionReassignments(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrAlterPartitionAssignmentsRequest(), func(request *kmsg.AlterPartitionAssignmentsRequest, response *kmsg.AlterPartitionAssignmentsResponse) {
-		response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
-	})
+func refuseAlterPartitionReassignments(_ *kmsg.AlterPartitionAssignmentsRequest, response *kmsg.AlterPartitionAssignmentsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
 }
 
-func (a *Admin) alterPartitionReassignments(r *codec.Request) {
-	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) alterPartitionReassignments(r *codec.Request, request *kmsg.AlterPartitionAssignmentsRequest) {
 	response := request.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	response.AllowReplicationFactorChange = request.AllowReplicationFactorChange
 	if !a.allowedCluster(r, auth.OperationAlter) {

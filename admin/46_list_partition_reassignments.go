@@ -16,23 +16,16 @@ import (
 func (a *Admin) listPartitionReassignmentsAPI() codec.API {
 	return codec.API{
 		Key: 46, Name: "ListPartitionReassignments", MinVersion: 0, MaxVersion: 0, Class: codec.Pool,
-		Handle: a.listPartitionReassignments, Refuse: refuseListPartitionReassignments,
+		Handle: codec.Decoded(a.listPartitionReassignments), Refuse: refusing(refuseListPartitionReassignments),
 		Note: "reassignments under way in cluster mode",
 	}
 }
 
-func refuseListPartitionReassignments(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrListPartitionReassignmentsRequest(), func(request *kmsg.ListPartitionReassignmentsRequest, response *kmsg.ListPartitionReassignmentsResponse) {
-		response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
-	})
+func refuseListPartitionReassignments(_ *kmsg.ListPartitionReassignmentsRequest, response *kmsg.ListPartitionReassignmentsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
 }
 
-func (a *Admin) listPartitionReassignments(r *codec.Request) {
-	request := kmsg.NewPtrListPartitionReassignmentsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) listPartitionReassignments(r *codec.Request, request *kmsg.ListPartitionReassignmentsRequest) {
 	response := request.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 	if !a.allowedCluster(r, auth.OperationDescribe) {
 		response.ErrorCode = kerr.ClusterAuthorizationFailed.Code

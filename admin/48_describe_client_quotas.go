@@ -23,7 +23,7 @@ import (
 func (a *Admin) describeClientQuotasAPI() codec.API {
 	return codec.API{
 		Key: 48, Name: "DescribeClientQuotas", MinVersion: 0, MaxVersion: 1, Class: codec.Pool,
-		Handle: a.describeClientQuotas, Refuse: refuseDescribeClientQuotas,
+		Handle: codec.Decoded(a.describeClientQuotas), Refuse: refusing(refuseDescribeClientQuotas),
 		EstimateBytes: a.estimateUsers,
 		Note:          "quotas of users, client ids and IP addresses",
 	}
@@ -38,18 +38,11 @@ const (
 	quotaMatchAnything  = 2
 )
 
-func refuseDescribeClientQuotas(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrDescribeClientQuotasRequest(), func(request *kmsg.DescribeClientQuotasRequest, response *kmsg.DescribeClientQuotasResponse) {
-		response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
-	})
+func refuseDescribeClientQuotas(_ *kmsg.DescribeClientQuotasRequest, response *kmsg.DescribeClientQuotasResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
 }
 
-func (a *Admin) describeClientQuotas(r *codec.Request) {
-	request := kmsg.NewPtrDescribeClientQuotasRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) describeClientQuotas(r *codec.Request, request *kmsg.DescribeClientQuotasRequest) {
 	response := request.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
 	if !a.allowedCluster(r, auth.OperationDescribeConfigs) {
 		response.ErrorCode = kerr.ClusterAuthorizationFailed.Code // as Kafka, without a text

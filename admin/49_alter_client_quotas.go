@@ -30,17 +30,12 @@ import (
 func (a *Admin) alterClientQuotasAPI() codec.API {
 	return codec.API{
 		Key: 49, Name: "AlterClientQuotas", MinVersion: 0, MaxVersion: 1, Class: codec.Pool,
-		Handle: a.alterClientQuotas, Refuse: refuseAlterClientQuotas,
+		Handle: codec.Decoded(a.alterClientQuotas), Refuse: codec.DecodedRefusal(refuseAlterClientQuotas),
 		Note: "stored in the KafkaUser of a named user, overriding spec.quotas, and in a KafkaQuota for other entities",
 	}
 }
 
-func refuseAlterClientQuotas(r *codec.Request, errorCode int16, throttleMs int32) {
-	request := kmsg.NewPtrAlterClientQuotasRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func refuseAlterClientQuotas(r *codec.Request, request *kmsg.AlterClientQuotasRequest, errorCode int16, throttleMs int32) {
 	respondAlterQuotas(r, request, throttleMs, func(int) *failure {
 		return &failure{code: kerr.TypedErrorForCode(errorCode)}
 	})
@@ -64,12 +59,7 @@ func respondAlterQuotas(r *codec.Request, request *kmsg.AlterClientQuotasRequest
 	r.Respond(response)
 }
 
-func (a *Admin) alterClientQuotas(r *codec.Request) {
-	request := kmsg.NewPtrAlterClientQuotasRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) alterClientQuotas(r *codec.Request, request *kmsg.AlterClientQuotasRequest) {
 	if !a.allowedCluster(r, auth.OperationAlterConfigs) {
 		respondAlterQuotas(r, request, 0, func(int) *failure { return fail(kerr.ClusterAuthorizationFailed, clusterDenied) })
 		return

@@ -17,7 +17,7 @@ import (
 func (a *Admin) describeUserScramCredentialsAPI() codec.API {
 	return codec.API{
 		Key: 50, Name: "DescribeUserScramCredentials", MinVersion: 0, MaxVersion: 0, Class: codec.Pool,
-		Handle: a.describeUserScramCredentials, Refuse: refuseDescribeUserScramCredentials,
+		Handle: codec.Decoded(a.describeUserScramCredentials), Refuse: refusing(refuseDescribeUserScramCredentials),
 		EstimateBytes: a.estimateUsers,
 		Note:          "SCRAM-SHA-256 only if a listener enables it",
 	}
@@ -29,18 +29,11 @@ const (
 	mechanismSHA512 = 2
 )
 
-func refuseDescribeUserScramCredentials(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), func(request *kmsg.DescribeUserSCRAMCredentialsRequest, response *kmsg.DescribeUserSCRAMCredentialsResponse) {
-		response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
-	})
+func refuseDescribeUserScramCredentials(_ *kmsg.DescribeUserSCRAMCredentialsRequest, response *kmsg.DescribeUserSCRAMCredentialsResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
 }
 
-func (a *Admin) describeUserScramCredentials(r *codec.Request) {
-	request := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) describeUserScramCredentials(r *codec.Request, request *kmsg.DescribeUserSCRAMCredentialsRequest) {
 	response := request.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	if !a.allowedCluster(r, auth.OperationDescribe) {
 		// Kafka's DescribeUserScramCredentialsRequest.getErrorResponse: a result without a name, no messages.

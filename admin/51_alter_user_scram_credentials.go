@@ -23,7 +23,7 @@ import (
 func (a *Admin) alterUserScramCredentialsAPI() codec.API {
 	return codec.API{
 		Key: 51, Name: "AlterUserScramCredentials", MinVersion: 0, MaxVersion: 0, Class: codec.Pool,
-		Handle: a.alterUserScramCredentials, Refuse: refuseAlterUserScramCredentials,
+		Handle: codec.Decoded(a.alterUserScramCredentials), Refuse: codec.DecodedRefusal(refuseAlterUserScramCredentials),
 		Note: "new users, deletions, and SCRAM-SHA-256 without a listener for it need admin.compatibility=kafka",
 	}
 }
@@ -61,21 +61,11 @@ func respondAlterScram(r *codec.Request, request *kmsg.AlterUserSCRAMCredentials
 	r.Respond(response)
 }
 
-func refuseAlterUserScramCredentials(r *codec.Request, errorCode int16, throttleMs int32) {
-	request := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func refuseAlterUserScramCredentials(r *codec.Request, request *kmsg.AlterUserSCRAMCredentialsRequest, errorCode int16, throttleMs int32) {
 	respondAlterScram(r, request, throttleMs, func(string) *failure { return &failure{code: kerr.TypedErrorForCode(errorCode)} })
 }
 
-func (a *Admin) alterUserScramCredentials(r *codec.Request) {
-	request := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) alterUserScramCredentials(r *codec.Request, request *kmsg.AlterUserSCRAMCredentialsRequest) {
 	if !a.allowedCluster(r, auth.OperationAlter) {
 		denied := fail(kerr.ClusterAuthorizationFailed, clusterDenied)
 		respondAlterScram(r, request, 0, func(string) *failure { return denied })

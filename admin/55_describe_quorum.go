@@ -23,23 +23,16 @@ import (
 func (a *Admin) describeQuorumAPI() codec.API {
 	return codec.API{
 		Key: 55, Name: "DescribeQuorum", MinVersion: 0, MaxVersion: 2, Class: codec.Pool,
-		Handle: a.describeQuorum, Refuse: refuseDescribeQuorum,
+		Handle: codec.Decoded(a.describeQuorum), Refuse: refusing(refuseDescribeQuorum),
 		Note: "names the controller as the leader, and all brokers as voters",
 	}
 }
 
-func refuseDescribeQuorum(r *codec.Request, errorCode int16, _ int32) {
-	refuse(r, kmsg.NewPtrDescribeQuorumRequest(), func(_ *kmsg.DescribeQuorumRequest, response *kmsg.DescribeQuorumResponse) {
-		response.ErrorCode = errorCode
-	})
+func refuseDescribeQuorum(_ *kmsg.DescribeQuorumRequest, response *kmsg.DescribeQuorumResponse, errorCode int16, _ int32) {
+	response.ErrorCode = errorCode
 }
 
-func (a *Admin) describeQuorum(r *codec.Request) {
-	request := kmsg.NewPtrDescribeQuorumRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) describeQuorum(r *codec.Request, request *kmsg.DescribeQuorumRequest) {
 	response := request.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	response.ErrorMessage = new("")
 	switch topics := request.Topics; {

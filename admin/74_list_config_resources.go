@@ -24,24 +24,17 @@ import (
 func (a *Admin) listConfigResourcesAPI() codec.API {
 	return codec.API{
 		Key: 74, Name: "ListConfigResources", MinVersion: 0, MaxVersion: 1, Class: codec.Pool,
-		Handle: a.listConfigResources, Refuse: refuseListConfigResources,
+		Handle: codec.Decoded(a.listConfigResources), Refuse: refusing(refuseListConfigResources),
 		EstimateBytes: func(codec.Header, int) int { return 4096 + len(a.Images.Load().Topics())*64 },
 		Note:          "topics, this broker, and groups and client metrics with a configuration",
 	}
 }
 
-func refuseListConfigResources(r *codec.Request, errorCode int16, throttleMs int32) {
-	refuse(r, kmsg.NewPtrListConfigResourcesRequest(), func(request *kmsg.ListConfigResourcesRequest, response *kmsg.ListConfigResourcesResponse) {
-		response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
-	})
+func refuseListConfigResources(_ *kmsg.ListConfigResourcesRequest, response *kmsg.ListConfigResourcesResponse, errorCode int16, throttleMs int32) {
+	response.ThrottleMillis, response.ErrorCode = throttleMs, errorCode
 }
 
-func (a *Admin) listConfigResources(r *codec.Request) {
-	request := kmsg.NewPtrListConfigResourcesRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (a *Admin) listConfigResources(r *codec.Request, request *kmsg.ListConfigResourcesRequest) {
 	response := request.ResponseKind().(*kmsg.ListConfigResourcesResponse)
 	if !a.allowedCluster(r, auth.OperationDescribeConfigs) {
 		response.ErrorCode = kerr.ClusterAuthorizationFailed.Code

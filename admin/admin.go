@@ -185,15 +185,16 @@ func (a *Admin) asFailure(err error) *failure {
 	return &failure{code, err.Error()}
 }
 
-// refuse answers a request that is not carried out; fill says so of all that it names.
-func refuse[Q kmsg.Request, P kmsg.Response](r *codec.Request, request Q, fill func(Q, P)) {
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
-	response := request.ResponseKind().(P)
-	fill(request, response)
-	r.Respond(response)
+// refusing returns an API's Refuse. fill puts the error code into the response, for all that the
+// request names.
+func refusing[Q kmsg.Request, P kmsg.Response](
+	fill func(request Q, response P, errorCode int16, throttleMs int32),
+) func(*codec.Request, int16, int32) {
+	return codec.DecodedRefusal(func(r *codec.Request, request Q, errorCode int16, throttleMs int32) {
+		response := request.ResponseKind().(P)
+		fill(request, response, errorCode, throttleMs)
+		r.Respond(response)
+	})
 }
 
 // deadline bounds a wait by the request's timeout, by limits.AdminMaxWaitMs and

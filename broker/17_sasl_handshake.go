@@ -21,15 +21,10 @@ import (
 // listener without SASL: 34.
 func (b *Broker) saslHandshakeAPI() codec.API {
 	return codec.API{Key: sasl.HandshakeKey, Name: "SaslHandshake", MinVersion: 0, MaxVersion: 1, Class: codec.Inline,
-		EstimateBytes: codec.SmallEstimate, Handle: b.saslHandshake, Note: "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER"}
+		EstimateBytes: codec.SmallEstimate, Handle: codec.Decoded(b.saslHandshake), Note: "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER"}
 }
 
-func (b *Broker) saslHandshake(r *codec.Request) {
-	request := kmsg.NewPtrSASLHandshakeRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (b *Broker) saslHandshake(r *codec.Request, request *kmsg.SASLHandshakeRequest) {
 	state := connectionOf(r)
 	response := request.ResponseKind().(*kmsg.SASLHandshakeResponse)
 	switch state.sasl.Handshake(r.Version, request.Mechanism, r.ReceivedAt) {

@@ -22,15 +22,10 @@ import (
 // nothing is to be authenticated: 34.
 func (b *Broker) saslAuthenticateAPI() codec.API {
 	return codec.API{Key: sasl.AuthenticateKey, Name: "SaslAuthenticate", MinVersion: 0, MaxVersion: 2, Class: codec.Inline,
-		EstimateBytes: codec.SmallEstimate, Handle: b.saslAuthenticate, Note: "re-authentication by connections.max.reauth.ms"}
+		EstimateBytes: codec.SmallEstimate, Handle: codec.Decoded(b.saslAuthenticate), Note: "re-authentication by connections.max.reauth.ms"}
 }
 
-func (b *Broker) saslAuthenticate(r *codec.Request) {
-	request := kmsg.NewPtrSASLAuthenticateRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (b *Broker) saslAuthenticate(r *codec.Request, request *kmsg.SASLAuthenticateRequest) {
 	state := connectionOf(r)
 	response := request.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	response.SASLAuthBytes = []byte{} // not nullable

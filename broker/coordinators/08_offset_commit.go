@@ -27,23 +27,15 @@ import (
 //     request stand in one batch; what does not fit is INVALID_COMMIT_OFFSET_SIZE.
 func (c *Coordinators) offsetCommitAPI() codec.API {
 	return codec.API{
-		Key: 8, Name: "OffsetCommit", MinVersion: 2, MaxVersion: 10, Class: codec.TwoPhase, Handle: c.offsetCommit,
-		Refuse: refuseWith(func(r *codec.Request) kmsg.Response {
-			request := kmsg.NewPtrOffsetCommitRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 8, Name: "OffsetCommit", MinVersion: 2, MaxVersion: 10, Class: codec.TwoPhase, Handle: codec.Decoded(c.offsetCommit),
+		Refuse: refuseEach(func(request *kmsg.OffsetCommitRequest) kmsg.Response {
 			return group.CommitResponse(request, refusedCode)
 		}),
 		Note: "fencing by generation, member and instance; topic ids",
 	}
 }
 
-func (c *Coordinators) offsetCommit(r *codec.Request) {
-	request := kmsg.NewPtrOffsetCommitRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) offsetCommit(r *codec.Request, request *kmsg.OffsetCommitRequest) {
 	if !c.groupAllowed(r, auth.OperationRead, request.Group) {
 		r.Respond(group.CommitResponse(request, kerr.GroupAuthorizationFailed.Code))
 		return

@@ -25,12 +25,8 @@ import (
 //     fence has shown that no other broker has taken the group over.
 func (c *Coordinators) offsetFetchAPI() codec.API {
 	return codec.API{
-		Key: 9, Name: "OffsetFetch", MinVersion: 1, MaxVersion: 10, Class: codec.TwoPhase, Handle: c.offsetFetch,
-		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
-			request := kmsg.NewPtrOffsetFetchRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 9, Name: "OffsetFetch", MinVersion: 1, MaxVersion: 10, Class: codec.TwoPhase, Handle: codec.Decoded(c.offsetFetch),
+		Refuse: refuseEachRead(func(request *kmsg.OffsetFetchRequest, code int16) kmsg.Response {
 			groups := fetchGroups(request)
 			answers := make([]kmsg.OffsetFetchResponseGroup, len(groups))
 			for i := range groups {
@@ -42,11 +38,7 @@ func (c *Coordinators) offsetFetchAPI() codec.API {
 	}
 }
 
-func (c *Coordinators) offsetFetch(r *codec.Request) {
-	request := kmsg.NewPtrOffsetFetchRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) offsetFetch(r *codec.Request, request *kmsg.OffsetFetchRequest) {
 	groups := fetchGroups(request)
 	answers := make([]kmsg.OffsetFetchResponseGroup, len(groups))
 	all := newGather(len(groups), func() { r.Respond(offsetFetchResponse(request.Version, answers)) })

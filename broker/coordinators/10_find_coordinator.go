@@ -35,12 +35,8 @@ const (
 func (c *Coordinators) findCoordinatorAPI() codec.API {
 	return codec.API{
 		Key: 10, Name: "FindCoordinator", MinVersion: 0, MaxVersion: 6, Class: codec.TwoPhase,
-		Handle: c.offLoopWhenLarge(c.findCoordinator),
-		Refuse: refuseWith(func(r *codec.Request) kmsg.Response {
-			request := kmsg.NewPtrFindCoordinatorRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Handle: c.offLoopWhenLarge(codec.Decoded(c.findCoordinator)),
+		Refuse: refuseEach(func(request *kmsg.FindCoordinatorRequest) kmsg.Response {
 			response := kmsg.NewPtrFindCoordinatorResponse()
 			response.ErrorCode, response.NodeID, response.Port = kerr.CoordinatorNotAvailable.Code, -1, -1
 			for _, key := range request.CoordinatorKeys {
@@ -54,12 +50,7 @@ func (c *Coordinators) findCoordinatorAPI() codec.API {
 	}
 }
 
-func (c *Coordinators) findCoordinator(r *codec.Request) {
-	request := kmsg.NewPtrFindCoordinatorRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (c *Coordinators) findCoordinator(r *codec.Request, request *kmsg.FindCoordinatorRequest) {
 	if request.Version < 4 {
 		request.CoordinatorKeys = []string{request.CoordinatorKey}
 	}

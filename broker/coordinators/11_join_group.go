@@ -20,9 +20,9 @@ import (
 //     returning static leader is told not to assign (KIP-814).
 func (c *Coordinators) joinGroupAPI() codec.API {
 	return codec.API{
-		Key: 11, Name: "JoinGroup", MinVersion: 0, MaxVersion: 9, Class: codec.TwoPhase, Handle: c.joinGroup,
+		Key: 11, Name: "JoinGroup", MinVersion: 0, MaxVersion: 9, Class: codec.TwoPhase, Handle: codec.Decoded(c.joinGroup),
 		EstimateBytes: estimateJoin,
-		Refuse:        refuseWith(func(*codec.Request) kmsg.Response { return group.JoinError(refusedCode, "") }),
+		Refuse:        refuseWith(func() kmsg.Response { return group.JoinError(refusedCode, "") }),
 		Note:          "static members, reasons",
 	}
 }
@@ -32,11 +32,7 @@ func (c *Coordinators) joinGroupAPI() codec.API {
 // bytes in memory and at least 3 on the wire.
 func estimateJoin(_ codec.Header, bodyBytes int) int { return 1024 + 16*bodyBytes }
 
-func (c *Coordinators) joinGroup(r *codec.Request) {
-	request := kmsg.NewPtrJoinGroupRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) joinGroup(r *codec.Request, request *kmsg.JoinGroupRequest) {
 	if !c.groupAllowed(r, auth.OperationRead, request.Group) {
 		r.Respond(group.JoinError(kerr.GroupAuthorizationFailed.Code, ""))
 		return

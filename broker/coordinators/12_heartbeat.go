@@ -17,16 +17,12 @@ import (
 //   - v3: group.instance.id, so that a replaced static member learns that it is fenced.
 func (c *Coordinators) heartbeatAPI() codec.API {
 	return codec.API{
-		Key: 12, Name: "Heartbeat", MinVersion: 0, MaxVersion: 4, Class: codec.TwoPhase, Handle: c.heartbeat,
-		Refuse: refuseWith(func(*codec.Request) kmsg.Response { return heartbeatResponse(heartbeatCode(refusedCode)) }),
+		Key: 12, Name: "Heartbeat", MinVersion: 0, MaxVersion: 4, Class: codec.TwoPhase, Handle: codec.Decoded(c.heartbeat),
+		Refuse: refuseWith(func() kmsg.Response { return heartbeatResponse(heartbeatCode(refusedCode)) }),
 	}
 }
 
-func (c *Coordinators) heartbeat(r *codec.Request) {
-	request := kmsg.NewPtrHeartbeatRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) heartbeat(r *codec.Request, request *kmsg.HeartbeatRequest) {
 	if !c.groupAllowed(r, auth.OperationRead, request.Group) {
 		r.Respond(heartbeatResponse(kerr.GroupAuthorizationFailed.Code))
 		return

@@ -17,16 +17,12 @@ import (
 //     members by group.instance.id alone (KIP-345); v5: reasons (KIP-800), logged.
 func (c *Coordinators) leaveGroupAPI() codec.API {
 	return codec.API{
-		Key: 13, Name: "LeaveGroup", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: c.leaveGroup,
-		Refuse: refuseWith(func(*codec.Request) kmsg.Response { return leaveGroupError(refusedCode) }),
+		Key: 13, Name: "LeaveGroup", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: codec.Decoded(c.leaveGroup),
+		Refuse: refuseWith(func() kmsg.Response { return leaveGroupError(refusedCode) }),
 	}
 }
 
-func (c *Coordinators) leaveGroup(r *codec.Request) {
-	request := kmsg.NewPtrLeaveGroupRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) leaveGroup(r *codec.Request, request *kmsg.LeaveGroupRequest) {
 	if !c.groupAllowed(r, auth.OperationRead, request.Group) {
 		r.Respond(leaveGroupError(kerr.GroupAuthorizationFailed.Code))
 		return

@@ -18,16 +18,12 @@ import (
 //   - The assignment is never null: Java decodes it as bytes.
 func (c *Coordinators) syncGroupAPI() codec.API {
 	return codec.API{
-		Key: 14, Name: "SyncGroup", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: c.syncGroup,
-		Refuse: refuseWith(func(*codec.Request) kmsg.Response { return group.SyncError(syncGroupCode(refusedCode)) }),
+		Key: 14, Name: "SyncGroup", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: codec.Decoded(c.syncGroup),
+		Refuse: refuseWith(func() kmsg.Response { return group.SyncError(syncGroupCode(refusedCode)) }),
 	}
 }
 
-func (c *Coordinators) syncGroup(r *codec.Request) {
-	request := kmsg.NewPtrSyncGroupRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) syncGroup(r *codec.Request, request *kmsg.SyncGroupRequest) {
 	if !c.groupAllowed(r, auth.OperationRead, request.Group) {
 		r.Respond(group.SyncError(kerr.GroupAuthorizationFailed.Code))
 		return

@@ -20,12 +20,8 @@ import (
 //   - v3: authorised operations when asked for; v4: group.instance.id.
 func (c *Coordinators) describeGroupsAPI() codec.API {
 	return codec.API{
-		Key: 15, Name: "DescribeGroups", MinVersion: 0, MaxVersion: 6, Class: codec.TwoPhase, Handle: c.describeGroups,
-		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
-			request := kmsg.NewPtrDescribeGroupsRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 15, Name: "DescribeGroups", MinVersion: 0, MaxVersion: 6, Class: codec.TwoPhase, Handle: codec.Decoded(c.describeGroups),
+		Refuse: refuseEachRead(func(request *kmsg.DescribeGroupsRequest, code int16) kmsg.Response {
 			response := kmsg.NewPtrDescribeGroupsResponse()
 			response.Groups = slices.Grow(response.Groups, len(request.Groups))
 			for _, id := range request.Groups {
@@ -36,11 +32,7 @@ func (c *Coordinators) describeGroupsAPI() codec.API {
 	}
 }
 
-func (c *Coordinators) describeGroups(r *codec.Request) {
-	request := kmsg.NewPtrDescribeGroupsRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) describeGroups(r *codec.Request, request *kmsg.DescribeGroupsRequest) {
 	session := *r.Session // read here, on the loop that owns it
 	version, operations := request.Version, request.IncludeAuthorizedOperations
 	response := kmsg.NewPtrDescribeGroupsResponse()

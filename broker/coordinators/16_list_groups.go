@@ -22,8 +22,8 @@ import (
 //     would look like deleted groups.
 func (c *Coordinators) listGroupsAPI() codec.API {
 	return codec.API{
-		Key: 16, Name: "ListGroups", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: c.listGroups,
-		Refuse: refuseRead(func(_ *codec.Request, code int16) kmsg.Response {
+		Key: 16, Name: "ListGroups", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: codec.Decoded(c.listGroups),
+		Refuse: refuseRead(func(code int16) kmsg.Response {
 			response := kmsg.NewPtrListGroupsResponse()
 			response.ErrorCode = code
 			return response
@@ -31,11 +31,7 @@ func (c *Coordinators) listGroupsAPI() codec.API {
 	}
 }
 
-func (c *Coordinators) listGroups(r *codec.Request) {
-	request := kmsg.NewPtrListGroupsRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) listGroups(r *codec.Request, request *kmsg.ListGroupsRequest) {
 	session := *r.Session // read here, on the loop that owns it
 	listShards(r, c.groups, func(m *group.Machine, t *coord.Turn, done func([]kmsg.ListGroupsResponseGroup, error)) {
 		m.ListGroups(t, request.StatesFilter, request.TypesFilter, done)

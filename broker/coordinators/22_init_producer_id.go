@@ -30,7 +30,7 @@ func (c *Coordinators) initProducerIDAPI() codec.API {
 	return codec.API{
 		Key: 22, Name: "InitProducerId", MinVersion: 0, MaxVersion: 5, Class: codec.Pool, DataPlane: true, // the next block of ids may have to reach the disk
 		EstimateBytes: codec.SmallEstimate,
-		Handle:        c.initProducerID,
+		Handle:        codec.Decoded(c.initProducerID),
 		Refuse: func(r *codec.Request, _ int16, throttleMs int32) {
 			// The retriable error that producers know here (TransactionManager.InitProducerIdHandler).
 			response := initProducerIDRefused(refusedCode)
@@ -46,12 +46,7 @@ func initProducerIDRefused(code int16) *kmsg.InitProducerIDResponse {
 	return response
 }
 
-func (c *Coordinators) initProducerID(r *codec.Request) {
-	request := kmsg.NewPtrInitProducerIDRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (c *Coordinators) initProducerID(r *codec.Request, request *kmsg.InitProducerIDRequest) {
 	if refused := c.checkInitProducerID(r, request); refused != nil {
 		r.Respond(initProducerIDRefused(refused.Code))
 		return

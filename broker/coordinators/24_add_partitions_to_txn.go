@@ -24,12 +24,8 @@ import (
 //     that before it is CONCURRENT_TRANSACTIONS, see txn.
 func (c *Coordinators) addPartitionsToTxnAPI() codec.API {
 	return codec.API{
-		Key: 24, Name: "AddPartitionsToTxn", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: c.addPartitionsToTxn,
-		Refuse: refuseWith(func(r *codec.Request) kmsg.Response {
-			request := kmsg.NewPtrAddPartitionsToTxnRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 24, Name: "AddPartitionsToTxn", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: codec.Decoded(c.addPartitionsToTxn),
+		Refuse: refuseEach(func(request *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 			transactions := addTransactions(request)
 			for i := range transactions {
 				transactions[i].fail(refusedCode)
@@ -120,11 +116,7 @@ func addResponse(version int16, transactions []addTransaction) *kmsg.AddPartitio
 	return response
 }
 
-func (c *Coordinators) addPartitionsToTxn(r *codec.Request) {
-	request := kmsg.NewPtrAddPartitionsToTxnRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) addPartitionsToTxn(r *codec.Request, request *kmsg.AddPartitionsToTxnRequest) {
 	if request.Version >= 4 && !c.allowed(r, auth.OperationClusterAction, auth.ResourceCluster, auth.ClusterName) {
 		response := kmsg.NewPtrAddPartitionsToTxnResponse()
 		response.ErrorCode = kerr.ClusterAuthorizationFailed.Code

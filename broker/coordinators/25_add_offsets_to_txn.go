@@ -18,9 +18,9 @@ import (
 //   - COORDINATOR_NOT_AVAILABLE while there is no __consumer_offsets.
 func (c *Coordinators) addOffsetsToTxnAPI() codec.API {
 	return codec.API{
-		Key: 25, Name: "AddOffsetsToTxn", MinVersion: 0, MaxVersion: 4, Class: codec.TwoPhase, Handle: c.addOffsetsToTxn,
+		Key: 25, Name: "AddOffsetsToTxn", MinVersion: 0, MaxVersion: 4, Class: codec.TwoPhase, Handle: codec.Decoded(c.addOffsetsToTxn),
 		EstimateBytes: codec.SmallEstimate,
-		Refuse:        refuseWith(func(*codec.Request) kmsg.Response { return addOffsetsResponse(refusedCode) }),
+		Refuse:        refuseWith(func() kmsg.Response { return addOffsetsResponse(refusedCode) }),
 	}
 }
 
@@ -30,11 +30,7 @@ func addOffsetsResponse(code int16) *kmsg.AddOffsetsToTxnResponse {
 	return response
 }
 
-func (c *Coordinators) addOffsetsToTxn(r *codec.Request) {
-	request := kmsg.NewPtrAddOffsetsToTxnRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) addOffsetsToTxn(r *codec.Request, request *kmsg.AddOffsetsToTxnRequest) {
 	done := func(code int16) { r.Respond(addOffsetsResponse(fencedFor(request.Version >= 2, code))) }
 	offsets, ok := c.groups.partitionOf(request.Group)
 	switch {

@@ -19,9 +19,9 @@ import (
 //     (KIP-890 part 2).
 func (c *Coordinators) endTxnAPI() codec.API {
 	return codec.API{
-		Key: 26, Name: "EndTxn", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: c.endTxn,
+		Key: 26, Name: "EndTxn", MinVersion: 0, MaxVersion: 5, Class: codec.TwoPhase, Handle: codec.Decoded(c.endTxn),
 		EstimateBytes: codec.SmallEstimate,
-		Refuse:        refuseWith(func(*codec.Request) kmsg.Response { return endTxnFailed(refusedCode) }),
+		Refuse:        refuseWith(func() kmsg.Response { return endTxnFailed(refusedCode) }),
 		Note:          "v5 supports transaction version 2",
 	}
 }
@@ -32,11 +32,7 @@ func endTxnFailed(code int16) *kmsg.EndTxnResponse {
 	return response
 }
 
-func (c *Coordinators) endTxn(r *codec.Request) {
-	request := kmsg.NewPtrEndTxnRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) endTxn(r *codec.Request, request *kmsg.EndTxnRequest) {
 	failed := func(code int16) { r.Respond(endTxnFailed(fencedFor(request.Version >= 2, code))) }
 	switch {
 	case !c.allowed(r, auth.OperationWrite, auth.ResourceTransactionalID, request.TransactionalID):

@@ -22,14 +22,11 @@ import (
 //   - More than limits.MarkersPerRequest partitions are INVALID_REQUEST.
 func (c *Coordinators) writeTxnMarkersAPI() codec.API {
 	return codec.API{
-		Key: 27, Name: "WriteTxnMarkers", MinVersion: 1, MaxVersion: 2, Class: codec.TwoPhase, Handle: c.writeTxnMarkers,
-		Refuse: func(r *codec.Request, _ int16, _ int32) {
-			request := kmsg.NewPtrWriteTxnMarkersRequest()
-			if decodeGroupRequest(r, request) {
-				response, _ := markersResponse(request, refusedCode)
-				r.Respond(response)
-			}
-		},
+		Key: 27, Name: "WriteTxnMarkers", MinVersion: 1, MaxVersion: 2, Class: codec.TwoPhase, Handle: codec.Decoded(c.writeTxnMarkers),
+		Refuse: codec.DecodedRefusal(func(r *codec.Request, request *kmsg.WriteTxnMarkersRequest, _ int16, _ int32) {
+			response, _ := markersResponse(request, refusedCode)
+			r.Respond(response)
+		}),
 		Note: "for brokers, and to abort hanging transactions",
 	}
 }
@@ -56,11 +53,7 @@ func markersResponse(request *kmsg.WriteTxnMarkersRequest, code int16) (*kmsg.Wr
 	return response, places
 }
 
-func (c *Coordinators) writeTxnMarkers(r *codec.Request) {
-	request := kmsg.NewPtrWriteTxnMarkersRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) writeTxnMarkers(r *codec.Request, request *kmsg.WriteTxnMarkersRequest) {
 	if !c.visible(r, auth.OperationAlter, auth.ResourceCluster, auth.ClusterName) &&
 		!c.allowed(r, auth.OperationClusterAction, auth.ResourceCluster, auth.ClusterName) {
 		response, _ := markersResponse(request, kerr.ClusterAuthorizationFailed.Code)

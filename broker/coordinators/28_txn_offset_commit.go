@@ -25,12 +25,8 @@ import (
 //     v6: topic ids.
 func (c *Coordinators) txnOffsetCommitAPI() codec.API {
 	return codec.API{
-		Key: 28, Name: "TxnOffsetCommit", MinVersion: 0, MaxVersion: 6, Class: codec.TwoPhase, Handle: c.txnOffsetCommit,
-		Refuse: refuseWith(func(r *codec.Request) kmsg.Response {
-			request := kmsg.NewPtrTxnOffsetCommitRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 28, Name: "TxnOffsetCommit", MinVersion: 0, MaxVersion: 6, Class: codec.TwoPhase, Handle: codec.Decoded(c.txnOffsetCommit),
+		Refuse: refuseEach(func(request *kmsg.TxnOffsetCommitRequest) kmsg.Response {
 			return group.TxnCommitResponse(request, txnCommitCode(request.Version, refusedCode))
 		}),
 	}
@@ -52,11 +48,7 @@ func txnCommitCode(version int16, code int16) int16 {
 	return code
 }
 
-func (c *Coordinators) txnOffsetCommit(r *codec.Request) {
-	request := kmsg.NewPtrTxnOffsetCommitRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) txnOffsetCommit(r *codec.Request, request *kmsg.TxnOffsetCommitRequest) {
 	if !c.allowed(r, auth.OperationWrite, auth.ResourceTransactionalID, request.TransactionalID) {
 		r.Respond(group.TxnCommitResponse(request, kerr.TransactionalIDAuthorizationFailed.Code))
 		return

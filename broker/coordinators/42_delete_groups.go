@@ -19,12 +19,8 @@ import (
 //   - v3: error messages, for errors only.
 func (c *Coordinators) deleteGroupsAPI() codec.API {
 	return codec.API{
-		Key: 42, Name: "DeleteGroups", MinVersion: 0, MaxVersion: 3, Class: codec.TwoPhase, Handle: c.deleteGroups,
-		Refuse: refuseWith(func(r *codec.Request) kmsg.Response {
-			request := kmsg.NewPtrDeleteGroupsRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 42, Name: "DeleteGroups", MinVersion: 0, MaxVersion: 3, Class: codec.TwoPhase, Handle: codec.Decoded(c.deleteGroups),
+		Refuse: refuseEach(func(request *kmsg.DeleteGroupsRequest) kmsg.Response {
 			response := kmsg.NewPtrDeleteGroupsResponse()
 			for _, id := range request.Groups {
 				response.Groups = append(response.Groups, deletedGroup(id, refusedCode))
@@ -34,11 +30,7 @@ func (c *Coordinators) deleteGroupsAPI() codec.API {
 	}
 }
 
-func (c *Coordinators) deleteGroups(r *codec.Request) {
-	request := kmsg.NewPtrDeleteGroupsRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) deleteGroups(r *codec.Request, request *kmsg.DeleteGroupsRequest) {
 	ids := unique(request.Groups)
 	response := kmsg.NewPtrDeleteGroupsResponse()
 	response.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(ids))

@@ -19,16 +19,12 @@ import (
 //     are no consumers is NON_EMPTY_GROUP. An offset that is not there is deleted.
 func (c *Coordinators) offsetDeleteAPI() codec.API {
 	return codec.API{
-		Key: 47, Name: "OffsetDelete", MinVersion: 0, MaxVersion: 0, Class: codec.TwoPhase, Handle: c.offsetDelete,
-		Refuse: refuseWith(func(*codec.Request) kmsg.Response { return offsetDeleteError(refusedCode) }),
+		Key: 47, Name: "OffsetDelete", MinVersion: 0, MaxVersion: 0, Class: codec.TwoPhase, Handle: codec.Decoded(c.offsetDelete),
+		Refuse: refuseWith(func() kmsg.Response { return offsetDeleteError(refusedCode) }),
 	}
 }
 
-func (c *Coordinators) offsetDelete(r *codec.Request) {
-	request := kmsg.NewPtrOffsetDeleteRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) offsetDelete(r *codec.Request, request *kmsg.OffsetDeleteRequest) {
 	if !c.groupAllowed(r, auth.OperationDelete, request.Group) {
 		r.Respond(offsetDeleteError(kerr.GroupAuthorizationFailed.Code))
 		return

@@ -20,12 +20,8 @@ import (
 //     begins. kafka-transactions finds hanging transactions by it.
 func (c *Coordinators) describeProducersAPI() codec.API {
 	return codec.API{
-		Key: 61, Name: "DescribeProducers", MinVersion: 0, MaxVersion: 0, Class: codec.Pool, DataPlane: true, Handle: c.describeProducers,
-		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
-			request := kmsg.NewPtrDescribeProducersRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 61, Name: "DescribeProducers", MinVersion: 0, MaxVersion: 0, Class: codec.Pool, DataPlane: true, Handle: codec.Decoded(c.describeProducers),
+		Refuse: refuseEachRead(func(request *kmsg.DescribeProducersRequest, code int16) kmsg.Response {
 			refusal := kerr.NotLeaderForPartition
 			if code == kerr.InvalidRequest.Code {
 				refusal = kerr.InvalidRequest
@@ -38,11 +34,7 @@ func (c *Coordinators) describeProducersAPI() codec.API {
 // describedProducerBytes is one producer of an answer, in memory and encoded.
 const describedProducerBytes = 96
 
-func (c *Coordinators) describeProducers(r *codec.Request) {
-	request := kmsg.NewPtrDescribeProducersRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) describeProducers(r *codec.Request, request *kmsg.DescribeProducersRequest) {
 	r.Respond(describedProducers(request, func(name string, partition int32) ([]producer.Producer, *kerr.Error) {
 		if meta.ValidateTopicName(name) != nil {
 			return nil, kerr.InvalidTopicException

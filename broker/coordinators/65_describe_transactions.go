@@ -19,12 +19,8 @@ import (
 //     INVALID_REQUEST.
 func (c *Coordinators) describeTransactionsAPI() codec.API {
 	return codec.API{
-		Key: 65, Name: "DescribeTransactions", MinVersion: 0, MaxVersion: 0, Class: codec.TwoPhase, Handle: c.describeTransactions,
-		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
-			request := kmsg.NewPtrDescribeTransactionsRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 65, Name: "DescribeTransactions", MinVersion: 0, MaxVersion: 0, Class: codec.TwoPhase, Handle: codec.Decoded(c.describeTransactions),
+		Refuse: refuseEachRead(func(request *kmsg.DescribeTransactionsRequest, code int16) kmsg.Response {
 			response := kmsg.NewPtrDescribeTransactionsResponse()
 			response.TransactionStates = slices.Grow(response.TransactionStates, len(request.TransactionalIDs))
 			for _, id := range request.TransactionalIDs {
@@ -43,11 +39,7 @@ func describedFailed(id string, code int16) describedTransaction {
 	return state
 }
 
-func (c *Coordinators) describeTransactions(r *codec.Request) {
-	request := kmsg.NewPtrDescribeTransactionsRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) describeTransactions(r *codec.Request, request *kmsg.DescribeTransactionsRequest) {
 	session := *r.Session // read here, on the loop that owns it
 	response := kmsg.NewPtrDescribeTransactionsResponse()
 	response.TransactionStates = make([]describedTransaction, len(request.TransactionalIDs))

@@ -28,8 +28,8 @@ import (
 //   - While a shard is loading, the reply is COORDINATOR_LOAD_IN_PROGRESS.
 func (c *Coordinators) listTransactionsAPI() codec.API {
 	return codec.API{
-		Key: 66, Name: "ListTransactions", MinVersion: 0, MaxVersion: 2, Class: codec.TwoPhase, Handle: c.listTransactions,
-		Refuse: refuseRead(func(_ *codec.Request, code int16) kmsg.Response { return listTransactionsFailed(code) }),
+		Key: 66, Name: "ListTransactions", MinVersion: 0, MaxVersion: 2, Class: codec.TwoPhase, Handle: codec.Decoded(c.listTransactions),
+		Refuse: refuseRead(func(code int16) kmsg.Response { return listTransactionsFailed(code) }),
 	}
 }
 
@@ -39,11 +39,7 @@ func listTransactionsFailed(code int16) *kmsg.ListTransactionsResponse {
 	return response
 }
 
-func (c *Coordinators) listTransactions(r *codec.Request) {
-	request := kmsg.NewPtrListTransactionsRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) listTransactions(r *codec.Request, request *kmsg.ListTransactionsRequest) {
 	slices.Sort(request.ProducerIDFilters) // once, not by each shard
 	response := kmsg.NewPtrListTransactionsResponse()
 	filter := txn.Filter{ProducerIDs: request.ProducerIDFilters, StatesGiven: len(request.StateFilters) > 0, DurationMs: -1}

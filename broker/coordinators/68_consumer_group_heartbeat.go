@@ -27,17 +27,13 @@ import (
 //   - The answer leaves when what it tells is on stable storage.
 func (c *Coordinators) consumerGroupHeartbeatAPI() codec.API {
 	return codec.API{
-		Key: 68, Name: "ConsumerGroupHeartbeat", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: c.consumerGroupHeartbeat,
-		Refuse: refuseWith(func(*codec.Request) kmsg.Response { return group.ConsumerHeartbeatError(refusedCode, "") }),
+		Key: 68, Name: "ConsumerGroupHeartbeat", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: codec.Decoded(c.consumerGroupHeartbeat),
+		Refuse: refuseWith(func() kmsg.Response { return group.ConsumerHeartbeatError(refusedCode, "") }),
 		Note:   "consumer protocol of KIP-848; assignors uniform and range",
 	}
 }
 
-func (c *Coordinators) consumerGroupHeartbeat(r *codec.Request) {
-	request := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) consumerGroupHeartbeat(r *codec.Request, request *kmsg.ConsumerGroupHeartbeatRequest) {
 	if !c.groupAllowed(r, auth.OperationRead, request.Group) {
 		r.Respond(group.ConsumerHeartbeatError(kerr.GroupAuthorizationFailed.Code, ""))
 		return

@@ -21,12 +21,8 @@ import (
 //   - v1: the protocol that each member speaks (KIP-1099).
 func (c *Coordinators) consumerGroupDescribeAPI() codec.API {
 	return codec.API{
-		Key: 69, Name: "ConsumerGroupDescribe", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: c.consumerGroupDescribe,
-		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
-			request := kmsg.NewPtrConsumerGroupDescribeRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 69, Name: "ConsumerGroupDescribe", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: codec.Decoded(c.consumerGroupDescribe),
+		Refuse: refuseEachRead(func(request *kmsg.ConsumerGroupDescribeRequest, code int16) kmsg.Response {
 			response := kmsg.NewPtrConsumerGroupDescribeResponse()
 			response.Groups = slices.Grow(response.Groups, len(request.Groups))
 			for _, id := range request.Groups {
@@ -37,11 +33,7 @@ func (c *Coordinators) consumerGroupDescribeAPI() codec.API {
 	}
 }
 
-func (c *Coordinators) consumerGroupDescribe(r *codec.Request) {
-	request := kmsg.NewPtrConsumerGroupDescribeRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) consumerGroupDescribe(r *codec.Request, request *kmsg.ConsumerGroupDescribeRequest) {
 	session := *r.Session // read here, on the loop that owns it
 	operations := request.IncludeAuthorizedOperations
 	response := kmsg.NewPtrConsumerGroupDescribeResponse()

@@ -18,17 +18,13 @@ import (
 //     changed. A partition is assigned once the share coordinator has initialized its state.
 func (c *Coordinators) shareGroupHeartbeatAPI() codec.API {
 	return codec.API{
-		Key: 76, Name: "ShareGroupHeartbeat", MinVersion: 1, MaxVersion: 1, Class: codec.TwoPhase, Handle: c.shareGroupHeartbeat,
-		Refuse: refuseWith(func(*codec.Request) kmsg.Response { return &kmsg.ShareGroupHeartbeatResponse{ErrorCode: refusedCode} }),
+		Key: 76, Name: "ShareGroupHeartbeat", MinVersion: 1, MaxVersion: 1, Class: codec.TwoPhase, Handle: codec.Decoded(c.shareGroupHeartbeat),
+		Refuse: refuseWith(func() kmsg.Response { return &kmsg.ShareGroupHeartbeatResponse{ErrorCode: refusedCode} }),
 		Note:   "share groups of KIP-932; assignor simple",
 	}
 }
 
-func (c *Coordinators) shareGroupHeartbeat(r *codec.Request) {
-	request := kmsg.NewPtrShareGroupHeartbeatRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) shareGroupHeartbeat(r *codec.Request, request *kmsg.ShareGroupHeartbeatRequest) {
 	failed := func(code int16) { r.Respond(&kmsg.ShareGroupHeartbeatResponse{ErrorCode: code}) }
 	if !c.groupAllowed(r, auth.OperationRead, request.GroupID) {
 		failed(kerr.GroupAuthorizationFailed.Code)

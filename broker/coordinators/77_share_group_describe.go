@@ -19,12 +19,8 @@ import (
 //   - A group that does not exist or has another type is GROUP_ID_NOT_FOUND.
 func (c *Coordinators) shareGroupDescribeAPI() codec.API {
 	return codec.API{
-		Key: 77, Name: "ShareGroupDescribe", MinVersion: 1, MaxVersion: 1, Class: codec.TwoPhase, Handle: c.shareGroupDescribe,
-		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
-			request := kmsg.NewPtrShareGroupDescribeRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 77, Name: "ShareGroupDescribe", MinVersion: 1, MaxVersion: 1, Class: codec.TwoPhase, Handle: codec.Decoded(c.shareGroupDescribe),
+		Refuse: refuseEachRead(func(request *kmsg.ShareGroupDescribeRequest, code int16) kmsg.Response {
 			response := kmsg.NewPtrShareGroupDescribeResponse()
 			response.Groups = slices.Grow(response.Groups, len(request.GroupIDs))
 			for _, id := range request.GroupIDs {
@@ -41,11 +37,7 @@ func describeShareError(id string, code int16) *kmsg.ShareGroupDescribeResponseG
 	return &failed
 }
 
-func (c *Coordinators) shareGroupDescribe(r *codec.Request) {
-	request := kmsg.NewPtrShareGroupDescribeRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) shareGroupDescribe(r *codec.Request, request *kmsg.ShareGroupDescribeRequest) {
 	session := *r.Session // read here, on the loop that owns it
 	response := kmsg.NewPtrShareGroupDescribeResponse()
 	response.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(request.GroupIDs))

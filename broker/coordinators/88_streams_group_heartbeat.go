@@ -20,17 +20,13 @@ import (
 //   - The response leaves when what it tells is committed.
 func (c *Coordinators) streamsGroupHeartbeatAPI() codec.API {
 	return codec.API{
-		Key: 88, Name: "StreamsGroupHeartbeat", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: c.streamsGroupHeartbeat,
-		Refuse: refuseRead(func(_ *codec.Request, code int16) kmsg.Response { return group.StreamsHeartbeatError(code, "") }),
+		Key: 88, Name: "StreamsGroupHeartbeat", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: codec.Decoded(c.streamsGroupHeartbeat),
+		Refuse: refuseRead(func(code int16) kmsg.Response { return group.StreamsHeartbeatError(code, "") }),
 		Note:   "streams protocol of KIP-1071; assignor sticky",
 	}
 }
 
-func (c *Coordinators) streamsGroupHeartbeat(r *codec.Request) {
-	request := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) streamsGroupHeartbeat(r *codec.Request, request *kmsg.StreamsGroupHeartbeatRequest) {
 	if !c.groupAllowed(r, auth.OperationRead, request.Group) {
 		r.Respond(group.StreamsHeartbeatError(kerr.GroupAuthorizationFailed.Code, ""))
 		return

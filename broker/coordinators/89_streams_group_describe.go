@@ -22,12 +22,8 @@ const topologyDescriptionNotStored = 1
 //   - v1 adds the assignor's name, and the topology description, which is never stored (see key 93).
 func (c *Coordinators) streamsGroupDescribeAPI() codec.API {
 	return codec.API{
-		Key: 89, Name: "StreamsGroupDescribe", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: c.streamsGroupDescribe,
-		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
-			request := kmsg.NewPtrStreamsGroupDescribeRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 89, Name: "StreamsGroupDescribe", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: codec.Decoded(c.streamsGroupDescribe),
+		Refuse: refuseEachRead(func(request *kmsg.StreamsGroupDescribeRequest, code int16) kmsg.Response {
 			response := kmsg.NewPtrStreamsGroupDescribeResponse()
 			response.Groups = slices.Grow(response.Groups, len(request.Groups))
 			for _, id := range request.Groups {
@@ -38,11 +34,7 @@ func (c *Coordinators) streamsGroupDescribeAPI() codec.API {
 	}
 }
 
-func (c *Coordinators) streamsGroupDescribe(r *codec.Request) {
-	request := kmsg.NewPtrStreamsGroupDescribeRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) streamsGroupDescribe(r *codec.Request, request *kmsg.StreamsGroupDescribeRequest) {
 	session := *r.Session // read here, on the loop that owns it
 	response := kmsg.NewPtrStreamsGroupDescribeResponse()
 	response.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(request.Groups))

@@ -27,12 +27,8 @@ import (
 //   - If the share coordinator does not answer, the group gets its error. Kafka shows -1 then.
 func (c *Coordinators) describeShareGroupOffsetsAPI() codec.API {
 	return codec.API{
-		Key: 90, Name: "DescribeShareGroupOffsets", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: c.offLoopWhenLarge(c.describeShareGroupOffsets),
-		Refuse: refuseRead(func(r *codec.Request, code int16) kmsg.Response {
-			request := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-			if !decodeGroupRequest(r, request) {
-				return nil
-			}
+		Key: 90, Name: "DescribeShareGroupOffsets", MinVersion: 0, MaxVersion: 1, Class: codec.TwoPhase, Handle: c.offLoopWhenLarge(codec.Decoded(c.describeShareGroupOffsets)),
+		Refuse: refuseEachRead(func(request *kmsg.DescribeShareGroupOffsetsRequest, code int16) kmsg.Response {
 			response := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 			response.Groups = slices.Grow(response.Groups, len(request.Groups))
 			for _, g := range request.Groups {
@@ -50,11 +46,7 @@ type (
 )
 
 // describeShareGroupOffsets has three stages: the partitions, their state, and the ends of their logs.
-func (c *Coordinators) describeShareGroupOffsets(r *codec.Request) {
-	request := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) describeShareGroupOffsets(r *codec.Request, request *kmsg.DescribeShareGroupOffsetsRequest) {
 	session := *r.Session // read here, on the loop that owns it
 	response := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	response.Groups = make([]shareOffsetsGroup, len(request.Groups))

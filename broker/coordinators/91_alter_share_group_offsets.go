@@ -17,18 +17,14 @@ import (
 //   - A partition's delivery state is discarded. Start offset -1 leaves the start to share.auto.offset.reset.
 func (c *Coordinators) alterShareGroupOffsetsAPI() codec.API {
 	return codec.API{
-		Key: 91, Name: "AlterShareGroupOffsets", MinVersion: 0, MaxVersion: 0, Class: codec.TwoPhase, Handle: c.alterShareGroupOffsets,
-		Refuse: refuseWith(func(*codec.Request) kmsg.Response {
+		Key: 91, Name: "AlterShareGroupOffsets", MinVersion: 0, MaxVersion: 0, Class: codec.TwoPhase, Handle: codec.Decoded(c.alterShareGroupOffsets),
+		Refuse: refuseWith(func() kmsg.Response {
 			return &kmsg.AlterShareGroupOffsetsResponse{ErrorCode: refusedCode}
 		}),
 	}
 }
 
-func (c *Coordinators) alterShareGroupOffsets(r *codec.Request) {
-	request := kmsg.NewPtrAlterShareGroupOffsetsRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) alterShareGroupOffsets(r *codec.Request, request *kmsg.AlterShareGroupOffsetsRequest) {
 	failed := func(code int16) { r.Respond(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: code}) }
 	if !c.groupAllowed(r, auth.OperationRead, request.GroupID) {
 		failed(kerr.GroupAuthorizationFailed.Code)

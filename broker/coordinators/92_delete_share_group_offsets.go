@@ -17,18 +17,14 @@ import (
 //   - A topic of which the group has no state is UNKNOWN_TOPIC_OR_PARTITION.
 func (c *Coordinators) deleteShareGroupOffsetsAPI() codec.API {
 	return codec.API{
-		Key: 92, Name: "DeleteShareGroupOffsets", MinVersion: 0, MaxVersion: 0, Class: codec.TwoPhase, Handle: c.deleteShareGroupOffsets,
-		Refuse: refuseWith(func(*codec.Request) kmsg.Response {
+		Key: 92, Name: "DeleteShareGroupOffsets", MinVersion: 0, MaxVersion: 0, Class: codec.TwoPhase, Handle: codec.Decoded(c.deleteShareGroupOffsets),
+		Refuse: refuseWith(func() kmsg.Response {
 			return &kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: refusedCode}
 		}),
 	}
 }
 
-func (c *Coordinators) deleteShareGroupOffsets(r *codec.Request) {
-	request := kmsg.NewPtrDeleteShareGroupOffsetsRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) deleteShareGroupOffsets(r *codec.Request, request *kmsg.DeleteShareGroupOffsetsRequest) {
 	failed := func(code int16) { r.Respond(&kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: code}) }
 	if !c.groupAllowed(r, auth.OperationDelete, request.GroupID) {
 		failed(kerr.GroupAuthorizationFailed.Code)

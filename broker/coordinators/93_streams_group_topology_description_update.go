@@ -16,19 +16,15 @@ import (
 func (c *Coordinators) streamsGroupTopologyDescriptionUpdateAPI() codec.API {
 	return codec.API{
 		Key: 93, Name: "StreamsGroupTopologyDescriptionUpdate", MinVersion: 0, MaxVersion: 0, Class: codec.Inline,
-		Handle: c.streamsGroupTopologyDescriptionUpdate,
-		Refuse: refuseWith(func(*codec.Request) kmsg.Response {
+		Handle: codec.Decoded(c.streamsGroupTopologyDescriptionUpdate),
+		Refuse: refuseWith(func() kmsg.Response {
 			return &kmsg.StreamsGroupTopologyDescriptionUpdateResponse{ErrorCode: refusedCode}
 		}),
 		Note: "UNSUPPORTED_VERSION, as in Kafka without a topology description plug-in",
 	}
 }
 
-func (c *Coordinators) streamsGroupTopologyDescriptionUpdate(r *codec.Request) {
-	request := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest()
-	if !decodeGroupRequest(r, request) {
-		return
-	}
+func (c *Coordinators) streamsGroupTopologyDescriptionUpdate(r *codec.Request, request *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) {
 	response := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateResponse()
 	if c.groupAllowed(r, auth.OperationRead, request.Group) {
 		response.ErrorCode, response.ErrorMessage = kerr.UnsupportedVersion.Code, kmsg.StringPtr("The broker does not store topology descriptions.")

@@ -92,25 +92,45 @@ func (c *Coordinators) Close() {
 // group clients.
 var refusedCode = kerr.CoordinatorLoadInProgress.Code
 
-// refuseWith is an API's Refuse: the response, throttled. Nil: the request was ended.
-func refuseWith(response func(*codec.Request) kmsg.Response) func(*codec.Request, int16, int32) {
+// refuseWith is an API's Refuse: the response, throttled.
+func refuseWith(response func() kmsg.Response) func(*codec.Request, int16, int32) {
 	return func(r *codec.Request, _ int16, throttleMs int32) {
-		if refused := response(r); refused != nil {
-			refused.(kmsg.SetThrottleResponse).SetThrottle(throttleMs)
-			r.Respond(refused)
-		}
+		respondThrottled(r, response(), throttleMs)
 	}
 }
 
-// refuseRead is refuseWith for requests whose answer may be too large: those get
-// INVALID_REQUEST, which clients do not retry.
-func refuseRead(response func(r *codec.Request, code int16) kmsg.Response) func(*codec.Request, int16, int32) {
+// refuseEach is refuseWith for a response that lists what the request names.
+func refuseEach[Q kmsg.Request](response func(Q) kmsg.Response) func(*codec.Request, int16, int32) {
+	return codec.DecodedRefusal(func(r *codec.Request, request Q, _ int16, throttleMs int32) {
+		respondThrottled(r, response(request), throttleMs)
+	})
+}
+
+// refuseRead is refuseWith for requests whose answer may be too large.
+func refuseRead(response func(code int16) kmsg.Response) func(*codec.Request, int16, int32) {
 	return func(r *codec.Request, code int16, throttleMs int32) {
-		if code != kerr.InvalidRequest.Code {
-			code = refusedCode
-		}
-		refuseWith(func(r *codec.Request) kmsg.Response { return response(r, code) })(r, code, throttleMs)
+		respondThrottled(r, response(refusedReadCode(code)), throttleMs)
 	}
+}
+
+// refuseEachRead is refuseEach for requests whose answer may be too large.
+func refuseEachRead[Q kmsg.Request](response func(Q, int16) kmsg.Response) func(*codec.Request, int16, int32) {
+	return codec.DecodedRefusal(func(r *codec.Request, request Q, code int16, throttleMs int32) {
+		respondThrottled(r, response(request, refusedReadCode(code)), throttleMs)
+	})
+}
+
+// refusedReadCode keeps the INVALID_REQUEST of an answer that is too large, which clients do not retry.
+func refusedReadCode(code int16) int16 {
+	if code == kerr.InvalidRequest.Code {
+		return code
+	}
+	return refusedCode
+}
+
+func respondThrottled(r *codec.Request, response kmsg.Response, throttleMs int32) {
+	response.(kmsg.SetThrottleResponse).SetThrottle(throttleMs)
+	r.Respond(response)
 }
 
 // reserving wraps an event that reads from a machine, so that its part of the answer is reserved
@@ -152,15 +172,6 @@ func (c *Coordinators) groupAllowed(r *codec.Request, operation auth.Operation, 
 // groupClient is how a member appears in DescribeGroups.
 func groupClient(r *codec.Request) group.Client {
 	return group.Client{ID: string(r.ClientID), Host: "/" + r.Session.RemoteHost}
-}
-
-// decodeGroupRequest reads the body; false: the request was ended as malformed.
-func decodeGroupRequest(r *codec.Request, into kmsg.Request) bool {
-	if err := r.Decode(into); err != nil {
-		r.Fail(err)
-		return false
-	}
-	return true
 }
 
 // gather collects the parts of a reply that come from several shards, on their

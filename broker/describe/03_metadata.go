@@ -39,17 +39,12 @@ const metadataInlinePartitions = 2_000
 func (h *Handlers) metadataAPI() codec.API {
 	return codec.API{
 		Key: 3, Name: "Metadata", MinVersion: 0, MaxVersion: 13, Class: codec.TwoPhase,
-		Handle: h.OffLoopWhenLarge(h.metadata),
+		Handle: h.OffLoopWhenLarge(codec.Decoded(h.metadata)),
 		Note:   "auto-creation, topic ids, authorised operations",
 	}
 }
 
-func (h *Handlers) metadata(r *codec.Request) {
-	request := kmsg.NewPtrMetadataRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (h *Handlers) metadata(r *codec.Request, request *kmsg.MetadataRequest) {
 	if r.Version < 4 {
 		request.AllowAutoTopicCreation = true
 	}

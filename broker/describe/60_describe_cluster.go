@@ -28,16 +28,11 @@ func (h *Handlers) describeClusterAPI() codec.API {
 	return codec.API{
 		Key: 60, Name: "DescribeCluster", MinVersion: 0, MaxVersion: 2, Class: codec.Inline,
 		EstimateBytes: codec.SmallEstimate,
-		Handle:        h.describeCluster,
+		Handle:        codec.Decoded(h.describeCluster),
 	}
 }
 
-func (h *Handlers) describeCluster(r *codec.Request) {
-	request := kmsg.NewPtrDescribeClusterRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (h *Handlers) describeCluster(r *codec.Request, request *kmsg.DescribeClusterRequest) {
 	response := kmsg.NewPtrDescribeClusterResponse()
 	switch request.EndpointType {
 	case endpointBroker:

@@ -29,17 +29,12 @@ import (
 func (h *Handlers) describeTopicPartitionsAPI() codec.API {
 	return codec.API{
 		Key: 75, Name: "DescribeTopicPartitions", MinVersion: 0, MaxVersion: 0, Class: codec.TwoPhase,
-		Handle: h.OffLoopWhenLarge(h.describeTopicPartitions),
+		Handle: h.OffLoopWhenLarge(codec.Decoded(h.describeTopicPartitions)),
 		Note:   "with cursor",
 	}
 }
 
-func (h *Handlers) describeTopicPartitions(r *codec.Request) {
-	request := kmsg.NewPtrDescribeTopicPartitionsRequest()
-	if err := r.Decode(request); err != nil {
-		r.Fail(err)
-		return
-	}
+func (h *Handlers) describeTopicPartitions(r *codec.Request, request *kmsg.DescribeTopicPartitionsRequest) {
 	image := h.Images.Load()
 	names, refused := topicsFromCursor(request, image)
 	if refused != nil {
