@@ -352,6 +352,10 @@ func (d denier) Authorize(_, _ string, op auth.Operation, resource auth.Resource
 	return !d(op, resource, name)
 }
 
+func (denier) AuthorizeByResourceType(string, string, auth.Operation, auth.ResourceType) bool {
+	return false
+}
+
 // hangingStore blocks writes until released.
 type hangingStore struct {
 	meta.ResourceStore

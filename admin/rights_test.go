@@ -29,6 +29,10 @@ func (a *asked) Authorize(_, _ string, op auth.Operation, resource auth.Resource
 	return question != a.denied
 }
 
+func (*asked) AuthorizeByResourceType(string, string, auth.Operation, auth.ResourceType) bool {
+	return false
+}
+
 func (a *asked) taken() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()

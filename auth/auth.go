@@ -71,11 +71,8 @@ const ClusterName = "kafka-cluster"
 // handler asks for the one operation that Kafka's handler names.
 type Authorizer interface {
 	Authorize(principal, host string, op Operation, resource ResourceType, name string) bool
-}
-
-// ByResourceType is an Authorizer that can say whether a principal may do an
-// operation on at least one resource of a type (KIP-679), existing or not.
-type ByResourceType interface {
+	// AuthorizeByResourceType says whether a principal may do an operation on at least one
+	// resource of a type (KIP-679), existing or not.
 	AuthorizeByResourceType(principal, host string, op Operation, resource ResourceType) bool
 }
 

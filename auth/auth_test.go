@@ -27,6 +27,10 @@ func (o onlyOn) Authorize(_, _ string, op Operation, _ ResourceType, name string
 	return op == o.op && name == o.name
 }
 
+func (onlyOn) AuthorizeByResourceType(string, string, Operation, ResourceType) bool {
+	return false
+}
+
 func TestAuthorizedOperations(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

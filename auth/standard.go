@@ -55,7 +55,7 @@ func (a *StandardAuthorizer) Authorize(principal, host string, op Operation, res
 	return about.allow == 0
 }
 
-// AuthorizeByResourceType implements ByResourceType as the default of Kafka's
+// AuthorizeByResourceType implements Authorizer as the default of Kafka's
 // Authorizer interface does: an ACL allows the operation itself or ALL, and no
 // denial covers its whole pattern. It walks over the ACLs of the principal; only
 // InitProducerId asks.

@@ -31,6 +31,8 @@ import (
 // its queue are full, and the function is not run.
 type Pool interface {
 	Submit(func()) bool
+	// SubmitWait is Submit that waits for a place, until ctx ends.
+	SubmitWait(ctx context.Context, work func()) bool
 	// Park runs wait without holding up the others. Only inside a function that
 	// Submit runs.
 	Park(wait func())
@@ -86,16 +88,10 @@ type Options struct {
 // Metrics is told about every request. Its methods are called on event loops and
 // must neither block nor allocate.
 type Metrics interface {
-	// RequestEnded: replyBytes is -1 for a request without a reply.
-	RequestEnded(api *codec.API, version int16, requestBytes, replyBytes int, took time.Duration)
+	// RequestEnded counts a request of the event loop with this index.
+	RequestEnded(loop int, api *codec.API, requestBytes int, took time.Duration)
 	// RequestRefused: a frame that did not reach a handler.
 	RequestRefused(reason string)
-}
-
-// loopMetrics is a Metrics that counts for each event loop apart. It is told by RequestEndedOn
-// instead of RequestEnded.
-type loopMetrics interface {
-	RequestEndedOn(loop int, api *codec.API, requestBytes int, took time.Duration)
 }
 
 // Broker is one Kafka broker. Exported fields are set by New and never change.

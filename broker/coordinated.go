@@ -89,10 +89,9 @@ func (a brokersAuthorizer) Denied(d auth.Denial) {
 	auth.Denied(a.broker.Authorizer, d.Request, d.Principal, d.Host, d.Operation, d.Resource, d.Name)
 }
 
-// AuthorizeByResourceType implements auth.ByResourceType.
+// AuthorizeByResourceType implements auth.Authorizer.
 func (a brokersAuthorizer) AuthorizeByResourceType(principal, host string, operation auth.Operation, resource auth.ResourceType) bool {
-	byType, ok := a.broker.Authorizer.(auth.ByResourceType)
-	return ok && byType.AuthorizeByResourceType(principal, host, operation, resource)
+	return a.broker.Authorizer.AuthorizeByResourceType(principal, host, operation, resource)
 }
 
 // servedTopics shows the coordinators the view, and the topics that only other brokers serve.

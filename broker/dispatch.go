@@ -290,12 +290,9 @@ func (b *Broker) refuse(request *codec.Request, bound string) {
 
 // RequestEnded implements codec.Observer: it runs on whatever goroutine ended
 // the request.
-func (b *Broker) RequestEnded(request *codec.Request, replyBytes int) {
+func (b *Broker) RequestEnded(request *codec.Request, _ int) {
 	b.dispatch.inFlight.Get(request.Loop).Add(-1)
-	switch m := b.Metrics.(type) {
-	case loopMetrics:
-		m.RequestEndedOn(request.Loop, request.API, request.FrameBytes(), time.Since(request.ReceivedAt))
-	case Metrics:
-		m.RequestEnded(request.API, request.Version, request.FrameBytes(), replyBytes, time.Since(request.ReceivedAt))
+	if b.Metrics != nil {
+		b.Metrics.RequestEnded(request.Loop, request.API, request.FrameBytes(), time.Since(request.ReceivedAt))
 	}
 }

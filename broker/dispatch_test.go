@@ -400,3 +400,7 @@ func TestAutoCreationHoldsNoWorker(t *testing.T) {
 		c.receive(metadataRequest(9), 1)
 	}
 }
+
+func (p *countingPool) SubmitWait(_ context.Context, work func()) bool { return p.Submit(work) }
+
+func (p parkingPool) SubmitWait(_ context.Context, work func()) bool { return p.Submit(work) }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"log/slog"
 	"strings"
@@ -188,3 +189,7 @@ func inlineOnce(t testing.TB, b *Broker, api *codec.API, session *codec.Session,
 	}
 	api.Handle(codec.NewRequest(api, header, body, frame, session, releasingSink{}, time.Time{}, b))
 }
+
+func (p goPool) SubmitWait(_ context.Context, work func()) bool { return p.Submit(work) }
+
+func (p fullPool) SubmitWait(_ context.Context, work func()) bool { return p.Submit(work) }

@@ -18,7 +18,7 @@ type endedOnLoop [fetchKey + 1]chan bool
 
 func (e endedOnLoop) RequestRefused(string) {}
 
-func (e endedOnLoop) RequestEnded(api *codec.API, _ int16, _, _ int, _ time.Duration) {
+func (e endedOnLoop) RequestEnded(_ int, api *codec.API, _ int, _ time.Duration) {
 	e[api.Key] <- strings.Contains(string(debug.Stack()), "kaas/netio.(*loop)")
 }
 

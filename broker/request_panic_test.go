@@ -24,6 +24,10 @@ func (panickingAuthorizer) Authorize(_, _ string, _ auth.Operation, _ auth.Resou
 	return true
 }
 
+func (panickingAuthorizer) AuthorizeByResourceType(string, string, auth.Operation, auth.ResourceType) bool {
+	return false
+}
+
 func expectClosedByPanic(t *testing.T, c *rawConn, what string) {
 	t.Helper()
 	if _, err := c.frame(); !errors.Is(err, io.EOF) && !isReset(err) {

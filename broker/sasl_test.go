@@ -42,6 +42,10 @@ func (w *whoAsked) Authorize(principal, _ string, _ auth.Operation, _ auth.Resou
 	return true
 }
 
+func (*whoAsked) AuthorizeByResourceType(string, string, auth.Operation, auth.ResourceType) bool {
+	return false
+}
+
 // startSaslBroker has one listener, and that one authenticates.
 func startSaslBroker(t *testing.T, authorizer auth.Authorizer) *testBroker {
 	t.Helper()

@@ -92,15 +92,10 @@ func (c *connection) dropIfClosed(r *codec.Request) bool {
 	return true
 }
 
-// waitingPool is a Pool in which a request can wait for a place.
-type waitingPool interface {
-	SubmitWait(ctx context.Context, work func()) bool
-}
-
 // awaitPool takes over a request whose worker pool is full.
 func (b *Broker) awaitPool(r *codec.Request) {
-	pool, canWait := b.poolOf(r).(waitingPool)
-	if !canWait {
+	pool := b.poolOf(r)
+	if pool == nil {
 		b.refuse(r, "worker pool")
 		return
 	}

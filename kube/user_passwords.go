@@ -16,6 +16,9 @@ type UserPasswords interface {
 	// Reconcile makes the password of a valid scram-sha-512 user usable. An error is temporary,
 	// and leaves the status as it is.
 	Reconcile(ctx context.Context, user *meta.KafkaUser) (PasswordState, error)
+	// Prepare does work of Reconcile in advance, with fewer writes for several users. Reconcile
+	// repeats and reports what has failed.
+	Prepare(ctx context.Context, users []*meta.KafkaUser)
 	// FollowFormer puts an edit of the last accepted spec's Secret in force, for a user whose spec
 	// is refused or has no password. An error is temporary.
 	FollowFormer(ctx context.Context, user *meta.KafkaUser) error
@@ -63,12 +66,6 @@ func (r *UserReconciler) flushPasswords(ctx context.Context) {
 // passwordBatch is the most users whose keys are stored together. Their status waits for that.
 const passwordBatch = 256
 
-// passwordPreparer is a UserPasswords that needs fewer writes for several users at once.
-type passwordPreparer interface {
-	// Prepare does work of Reconcile in advance. Reconcile repeats and reports what has failed.
-	Prepare(ctx context.Context, users []*meta.KafkaUser)
-}
-
 func (r *UserReconciler) reconcileAll(ctx context.Context, resources []string) {
 	for batch := range slices.Chunk(resources, passwordBatch) {
 		r.preparePasswords(ctx, batch)
@@ -82,8 +79,7 @@ func (r *UserReconciler) reconcileAll(ctx context.Context, resources []string) {
 }
 
 func (r *UserReconciler) preparePasswords(ctx context.Context, resources []string) {
-	preparer, ok := r.options.Passwords.(passwordPreparer)
-	if !ok || len(resources) == 1 {
+	if r.options.Passwords == nil || len(resources) == 1 {
 		return
 	}
 	var users []*meta.KafkaUser
@@ -93,7 +89,7 @@ func (r *UserReconciler) preparePasswords(ctx context.Context, resources []strin
 			users = append(users, user)
 		}
 	}
-	preparer.Prepare(ctx, users)
+	r.options.Passwords.Prepare(ctx, users)
 }
 
 // delegatePassword is reconcilePassword for UserOptions.Passwords.

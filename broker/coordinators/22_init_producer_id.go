@@ -140,6 +140,5 @@ func (c *Coordinators) mayWriteIdempotently(r *codec.Request) bool {
 	if c.visible(r, auth.OperationIdempotentWrite, auth.ResourceCluster, auth.ClusterName) {
 		return true
 	}
-	byType, ok := c.authorizer.(auth.ByResourceType)
-	return ok && byType.AuthorizeByResourceType(r.Session.Principal, r.Session.RemoteHost, auth.OperationWrite, auth.ResourceTopic)
+	return c.authorizer.AuthorizeByResourceType(r.Session.Principal, r.Session.RemoteHost, auth.OperationWrite, auth.ResourceTopic)
 }

@@ -46,8 +46,8 @@ type timedProduce struct {
 	latency *console.Latency
 }
 
-func (m timedProduce) RequestEndedOn(loop int, api *codec.API, requestBytes int, took time.Duration) {
-	m.requestMetrics.RequestEndedOn(loop, api, requestBytes, took)
+func (m timedProduce) RequestEnded(loop int, api *codec.API, requestBytes int, took time.Duration) {
+	m.requestMetrics.RequestEnded(loop, api, requestBytes, took)
 	const produceKey = 0
 	if api.Key == produceKey {
 		m.latency.Observe(took)

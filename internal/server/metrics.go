@@ -53,14 +53,9 @@ func newAPIMetrics(registry *obs.Registry, api string) *obs.Durations {
 	return durations
 }
 
-// RequestEnded implements broker.Metrics.
-func (m *requestMetrics) RequestEnded(api *codec.API, _ int16, requestBytes, _ int, took time.Duration) {
-	m.RequestEndedOn(0, api, requestBytes, took)
-}
-
-// RequestEndedOn is RequestEnded for a request of one event loop. Bytes of replies are counted by
+// RequestEnded implements broker.Metrics. Bytes of replies are counted by
 // the network: the broker does not know them for replies that hold file ranges.
-func (m *requestMetrics) RequestEndedOn(loop int, api *codec.API, requestBytes int, took time.Duration) {
+func (m *requestMetrics) RequestEnded(loop int, api *codec.API, requestBytes int, took time.Duration) {
 	durations := m.other
 	if api.Key >= 0 && api.Key < maxAPIKey && m.byKey[api.Key] != nil {
 		durations = m.byKey[api.Key]

@@ -22,13 +22,13 @@ func BenchmarkRequestEnded(b *testing.B) {
 	for name, run := range map[string]func(*testing.B){
 		"alone": func(b *testing.B) {
 			for b.Loop() {
-				m.RequestEnded(&api, 8, 200, 50, 30*time.Microsecond)
+				m.RequestEnded(0, &api, 200, 30*time.Microsecond)
 			}
 		},
 		"all": func(b *testing.B) {
 			b.RunParallel(func(pb *testing.PB) {
 				for pb.Next() {
-					m.RequestEnded(&api, 8, 200, 50, 30*time.Microsecond)
+					m.RequestEnded(0, &api, 200, 30*time.Microsecond)
 				}
 			})
 		},

@@ -22,6 +22,10 @@ func (*rightsInName) Authorize(principal, _ string, op auth.Operation, _ auth.Re
 	return slices.Contains(strings.Fields(principal), op.String()+":"+name)
 }
 
+func (*rightsInName) AuthorizeByResourceType(string, string, auth.Operation, auth.ResourceType) bool {
+	return false
+}
+
 func (a *rightsInName) Denied(d auth.Denial) { a.denials = append(a.denials, d) }
 
 func with(rights ...string) service.Caller {

@@ -18,6 +18,10 @@ func (n onlyName) Authorize(_, _ string, _ auth.Operation, _ auth.ResourceType, 
 	return name == string(n)
 }
 
+func (onlyName) AuthorizeByResourceType(string, string, auth.Operation, auth.ResourceType) bool {
+	return false
+}
+
 func TestHistoryOfOtherBrokersIsFiltered(t *testing.T) {
 	v := viewer{authorizer: onlyName("mine")}
 	sample := func(previous *snapshot, second int64, hiddenTopics int) *snapshot {
