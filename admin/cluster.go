@@ -16,8 +16,6 @@ import (
 type Cluster struct {
 	// Log says which broker holds which partition.
 	Log assignment.Log
-	// Self is this broker's incarnation.
-	Self assignment.IncarnationID
 }
 
 // placement is what admin requests need to know or change about where partitions are. One broker has

@@ -23,7 +23,7 @@ type clusterHarness struct {
 
 func newClusterHarness(t *testing.T) *clusterHarness {
 	h := &clusterHarness{harness: newHarness(t, harnessOptions{notServing: true}), log: assignment.NewMemory("c"), topic: meta.NewUUID()}
-	h.admin.Cluster = &Cluster{Log: h.log, Self: 1}
+	h.admin.Cluster = &Cluster{Log: h.log}
 	h.change(func(c *assignment.Change) {
 		for i, volume := range []string{"data", "data", "other"} {
 			c.AddIncarnation(assignment.Incarnation{NodeID: int32(i + 1), Phase: assignment.Running, Volumes: []string{volume}})

@@ -22,7 +22,7 @@ func TestEmbedKeepsThePasswordThatCounts(t *testing.T) {
 		user := &meta.KafkaUser{Metadata: meta.ObjectMeta{Name: "alice", UID: "1"}}
 		user.Spec.Authentication = map[string]any{"type": TypeScramSHA512, "password": map[string]any{"name": "alice", "key": "password"}}
 		if want == ofRequest {
-			user.Spec.Authentication["scram"] = SpecOfScram(ofRequest)
+			user.Spec.Authentication["scram"] = keyrecord.Fields(ofRequest)
 		}
 		testutil.Must(t, EmbedKeys(keyrecord.ByUID{"1": saved}.Encode(), []meta.Object{user}))
 		parsed, err := ParseUser(user)

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"kaas/auth/scram"
+	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )
 
@@ -20,7 +21,7 @@ type sha256Spec struct {
 	SamePassword bool `json:"samePassword"`
 }
 
-// CredentialSHA256 implements scram.DirectorySHA256.
+// CredentialSHA256 implements scram.Directory.
 func (d *Directory) CredentialSHA256(user string) *scram.Credential {
 	if account := d.Account(user); account != nil {
 		return account.CredentialSHA256
@@ -48,7 +49,7 @@ func SetCredential(resource *meta.KafkaUser, c *scram.Credential) {
 	if c == nil {
 		resource.Spec.Authentication = nil
 	} else {
-		keys = SpecOfScram(c)
+		keys = keyrecord.Fields(c)
 		setAuthentication(resource, "type", TypeScramSHA512)
 	}
 	if own != nil {
@@ -67,7 +68,7 @@ func SetCredentialSHA256(resource *meta.KafkaUser, c *scram.Credential) {
 	maps.Copy(keys, old)
 	delete(keys, sha256Field)
 	if c != nil {
-		keys[sha256Field] = SpecOfScram(c)
+		keys[sha256Field] = keyrecord.Fields(c)
 	}
 	if len(keys) > 0 {
 		setAuthentication(resource, "scram", keys)

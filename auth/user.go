@@ -390,9 +390,6 @@ func Grantable(resource ResourceType) bool { return resourceSpecs[resource] != "
 // Valid says whether an ACL can hold the operation.
 func (o Operation) Valid() bool { return operationSpecs[o] != "" }
 
-// SpecOfScram is spec.authentication.scram of a credential.
-func SpecOfScram(c *scram.Credential) map[string]any { return keyrecord.Fields(c) }
-
 // NewScramKeys is spec.authentication.scram of a password, for both mechanisms and with a new salt.
 func NewScramKeys(password string) (map[string]any, error) {
 	record, err := keyrecord.Derive(password)
@@ -404,11 +401,11 @@ func NewScramKeys(password string) (map[string]any, error) {
 
 // specOfRecord is spec.authentication.scram of a record, with ownSHA256 unless that is nil.
 func specOfRecord(record *keyrecord.Record, ownSHA256 *scram.Credential) map[string]any {
-	keys := SpecOfScram(record.Credential())
+	keys := keyrecord.Fields(record.Credential())
 	if ownSHA256 != nil {
-		keys[sha256Field] = SpecOfScram(ownSHA256)
+		keys[sha256Field] = keyrecord.Fields(ownSHA256)
 	} else if derived := record.CredentialSHA256(); derived != nil {
-		nested := SpecOfScram(derived)
+		nested := keyrecord.Fields(derived)
 		keys[sha256Field], nested["samePassword"] = nested, true
 	}
 	return keys

@@ -240,3 +240,5 @@ func TestNoSaslOnAPlaintextListener(t *testing.T) {
 		}
 	}
 }
+
+func (scramUsers) CredentialSHA256(string) *scram.Credential { return nil }

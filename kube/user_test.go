@@ -117,7 +117,7 @@ func hasKeys(user *meta.KafkaUser) bool {
 func requestPatch(t *testing.T, record *keyrecord.Record, password string) string {
 	credential, err := scram.Derive(password, []byte("salt"), scram.MinIterations)
 	testutil.Must(t, err)
-	keys, err := json.Marshal(auth.SpecOfScram(credential))
+	keys, err := json.Marshal(keyrecord.Fields(credential))
 	testutil.Must(t, err)
 	mark := ""
 	if record != nil {

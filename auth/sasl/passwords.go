@@ -72,10 +72,8 @@ func (p *Passwords) Check(ctx context.Context, host, user, password string, list
 	if slices.ContainsFunc(lists, func(list *PlainUsers) bool { return list.match(user, password) }) {
 		return nil
 	}
-	key := verifiedPassword{credentials{sha512: p.directory.Credential(user)}, sha256.Sum256(slices.Concat(p.secret[:], []byte(password)))}
-	if both, ok := p.directory.(scram.DirectorySHA256); ok {
-		key.sha256 = both.CredentialSHA256(user)
-	}
+	stored := credentials{sha512: p.directory.Credential(user), sha256: p.directory.CredentialSHA256(user)}
+	key := verifiedPassword{stored, sha256.Sum256(slices.Concat(p.secret[:], []byte(password)))}
 	if p.isVerified(key) {
 		return nil
 	}

@@ -200,3 +200,5 @@ func (s *Session) Authenticate(token []byte, now time.Time) (answer []byte, done
 	r := s.send(token, now)
 	return r.Answer, r.Done, r.Err
 }
+
+func (users) CredentialSHA256(string) *scram.Credential { return nil }

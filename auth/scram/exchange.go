@@ -22,6 +22,8 @@ var ErrFailed = errors.New("SCRAM authentication failed")
 type Directory interface {
 	// Credential returns nil for an unknown user.
 	Credential(user string) *Credential
+	// CredentialSHA256 returns nil for a user without a credential for SCRAM-SHA-256.
+	CredentialSHA256(user string) *Credential
 }
 
 // Secret makes the salts of users that do not exist: the same one each time that

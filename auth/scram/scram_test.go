@@ -258,3 +258,5 @@ func FuzzExchange(f *testing.F) {
 		}
 	})
 }
+
+func (users) CredentialSHA256(string) *Credential { return nil }

@@ -10,12 +10,6 @@ const MechanismSHA256 = "SCRAM-SHA-256"
 // KeyBytesSHA256 is KeyBytes for SCRAM-SHA-256.
 const KeyBytesSHA256 = sha256.Size
 
-// DirectorySHA256 is a Directory that also has credentials for SCRAM-SHA-256.
-type DirectorySHA256 interface {
-	// CredentialSHA256 returns nil for a user without such a credential.
-	CredentialSHA256(user string) *Credential
-}
-
 // DeriveSHA256 is Derive for SCRAM-SHA-256.
 func DeriveSHA256(password string, salt []byte, iterations int) (*Credential, error) {
 	return derive(sha256.New, password, salt, iterations)
@@ -29,8 +23,7 @@ func FromSaltedPasswordSHA256(salted, salt []byte, iterations int) *Credential {
 // ValidateSHA256 is Validate for SCRAM-SHA-256.
 func (c *Credential) ValidateSHA256() error { return c.validate(KeyBytesSHA256) }
 
-// NewExchangeSHA256 is NewExchange for SCRAM-SHA-256. Unless directory is a DirectorySHA256, every
-// user is unknown.
+// NewExchangeSHA256 is NewExchange for SCRAM-SHA-256.
 func NewExchangeSHA256(directory Directory, secret *Secret) *Exchange {
 	e := NewExchange(sha256Directory{directory}, secret)
 	e.hash = sha256.New
@@ -40,8 +33,5 @@ func NewExchangeSHA256(directory Directory, secret *Secret) *Exchange {
 type sha256Directory struct{ Directory }
 
 func (d sha256Directory) Credential(user string) *Credential {
-	if both, ok := d.Directory.(DirectorySHA256); ok {
-		return both.CredentialSHA256(user)
-	}
-	return nil
+	return d.CredentialSHA256(user)
 }

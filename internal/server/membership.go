@@ -37,7 +37,7 @@ func (s *Server) adminCluster() *admin.Cluster {
 	if i == nil {
 		return nil
 	}
-	return &admin.Cluster{Log: i.log, Self: i.ID}
+	return &admin.Cluster{Log: i.log}
 }
 
 // recoverPartitions opens what this node holds before the observer starts, so that the first image has it.

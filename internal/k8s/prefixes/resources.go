@@ -12,9 +12,6 @@ import (
 	"kaas/meta"
 )
 
-// Reason is that of Ready=False for a resource that the rule refuses.
-const Reason = kinds.ReasonOutsidePrefixes
-
 // ownTopics belong to the brokers, whatever the prefixes are.
 var ownTopics = []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic, schematopic.Name}
 
@@ -52,7 +49,7 @@ func (r *Rule) Confine(object meta.Object) error {
 	switch resource := object.(type) {
 	case *meta.KafkaUser:
 		if err := auth.DropACLs(resource, o.checkACL); err != nil {
-			problem := Reason + ": " + strings.ReplaceAll(err.Error(), "\n", "; ")
+			problem := kinds.ReasonOutsidePrefixes + ": " + strings.ReplaceAll(err.Error(), "\n", "; ")
 			resource.Spec.Unresolved = slices.Concat([]string{problem}, resource.Spec.Unresolved)
 		}
 	case *meta.KafkaTopic:
