@@ -114,7 +114,7 @@ func userOf(t *testing.T, spec string) *meta.KafkaUser {
 // What kaas writes into users passes, and nothing of it is unknown.
 func TestUsersAsWritten(t *testing.T) {
 	t.Parallel()
-	schema := schemaOf(meta.KindUser)
+	schema := SchemaOf(meta.KindUser)
 	keys, err := auth.NewScramKeys("secret")
 	if err != nil {
 		t.Fatal(err)
@@ -155,7 +155,7 @@ func TestUsersAsWritten(t *testing.T) {
 // and the other does not fails here.
 func TestUsersAreJudgedAlike(t *testing.T) {
 	t.Parallel()
-	schema := schemaOf(meta.KindUser)
+	schema := SchemaOf(meta.KindUser)
 	key := base64.StdEncoding.EncodeToString(make([]byte, 64))
 	scram := func(text string) string {
 		return `{authentication: {type: scram-sha-512, scram: {` + strings.ReplaceAll(text, "KEY", key) + `}}}`
@@ -252,7 +252,7 @@ func TestDefinitions(t *testing.T) {
 			t.Errorf("%s: %+v", path, d.Spec)
 		}
 	}
-	if rules := schemaOf(meta.KindTopic).Validations; len(rules) != 3 {
+	if rules := SchemaOf(meta.KindTopic).Validations; len(rules) != 3 {
 		t.Errorf("%+v", rules)
 	}
 }
@@ -295,7 +295,7 @@ func TestFieldsAreThoseOfTheBroker(t *testing.T) {
 	}
 	for i := range described {
 		kind := described[i].kind
-		compare(string(kind), schemaOf(kind).Properties["spec"], meta.ManifestFields(kind)["spec"])
+		compare(string(kind), SchemaOf(kind).Properties["spec"], meta.ManifestFields(kind)["spec"])
 	}
 }
 
@@ -310,13 +310,4 @@ func TestNoDefaultsAndOneCategory(t *testing.T) {
 			t.Errorf("kubectl get kaas leaves out %s", path)
 		}
 	}
-}
-
-func schemaOf(kind meta.Kind) *Schema {
-	for i := range described {
-		if described[i].kind == kind {
-			return described[i].schema()
-		}
-	}
-	return nil
 }

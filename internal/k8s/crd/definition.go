@@ -111,6 +111,16 @@ func goType(kind meta.Kind) reflect.Type {
 	return reflect.TypeOf(kinds.New(kind)).Elem()
 }
 
+// SchemaOf is the schema of a kind, for the reference and for tests.
+func SchemaOf(kind meta.Kind) *Schema {
+	for i := range described {
+		if described[i].kind == kind {
+			return described[i].schema()
+		}
+	}
+	return nil
+}
+
 func (k *resourceKind) schema() *Schema {
 	r := &reflector{k.rules, map[string]bool{}}
 	t := goType(k.kind)

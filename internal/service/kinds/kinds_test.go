@@ -1,9 +1,7 @@
 package kinds_test
 
 import (
-	"bytes"
 	"encoding/json"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -71,7 +69,6 @@ func TestEveryKindIsComplete(t *testing.T) {
 		}
 	}
 	docs := read(t, root+"/docs/resources.md")
-	definitions := bytes.Join(slices.Collect(maps.Values(crd.Files())), nil)
 	for _, name := range declared {
 		kind := kinds.Of(name)
 		if name == meta.KindSecret {
@@ -84,7 +81,7 @@ func TestEveryKindIsComplete(t *testing.T) {
 		if meta.ManifestFields(name) == nil {
 			t.Errorf("%s needs its fields in meta/fields.go", name)
 		}
-		if !bytes.Contains(definitions, []byte("kind: "+string(name)+"\n")) {
+		if crd.SchemaOf(name) == nil {
 			t.Errorf("%s needs a description in internal/k8s/crd/kinds.go", name)
 		}
 		if !regexp.MustCompile(`(?m)^#+ .*\b` + string(name) + `\b`).MatchString(docs) {

@@ -21,4 +21,5 @@ func main() {
 	kaastest.New()
 
 	docs.Configuration()
+	docs.Resources()
 }
