@@ -120,7 +120,6 @@ var Families = []Family{
 	{"kaas_commit_journal_turns_total", KindCounter, nil, "Times that half of a commit journal filled up, after which the logs with records in it were synced.", ""},
 	{"kaas_fence_reads_total", KindCounter, nil, "Reads of this broker's fence by its log store in cluster mode: one for each commit round, and four a second when idle.", ""},
 	{"kaas_log_recoded_batches_total", KindCounter, nil, "Batches that were recompressed because their codec differs from the topic's compression.type.", ""},
-	{"kaas_log_window_asks_total", KindCounter, nil, "Deprecated and always 0: appends do not use mapped memory.", ""},
 	{"kaas_cleaner_rounds_total", KindCounter, nil, "Completed compactions of a log.", ""},
 	{"kaas_cleaner_read_bytes_total", KindCounter, nil, "Bytes of batches that compaction read. Batches that are new since the last compaction are read twice.", ""},
 	{"kaas_cleaner_written_bytes_total", KindCounter, nil, "Bytes of batches that compactions kept and wrote.", ""},

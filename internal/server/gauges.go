@@ -26,7 +26,6 @@ func storeMetrics(registry *obs.Registry, store *logstore.Store) {
 		"kaas_commit_journal_bytes_total":    counters.JournalBytes.Load,
 		"kaas_commit_journal_turns_total":    counters.JournalTurns.Load,
 		"kaas_fence_reads_total":             counters.FenceReads.Load,
-		"kaas_log_window_asks_total":         func() int64 { return 0 }, // released, so it stays
 		"kaas_log_recoded_batches_total":     counters.RecodedBatches.Load,
 		"kaas_cleaner_rounds_total":          counters.CleanerRounds.Load,
 		"kaas_cleaner_read_bytes_total":      counters.CleanerReadBytes.Load,

@@ -99,7 +99,6 @@ type Broker struct {
 	LogCleanerIOBufferSize        int32   `key:"log.cleaner.io.buffer.size"`
 	LogCleanerIOBufferLoadFactor  float64 `key:"log.cleaner.io.buffer.load.factor"`
 
-	LogMappedAppendsEnable      bool  `key:"log.mapped.appends.enable"` // Deprecated: it has no effect.
 	LogScrubIntervalMs          int64 `key:"log.scrub.interval.ms"`
 	LogScrubIOMaxBytesPerSecond int64 `key:"log.scrub.io.max.bytes.per.second"`
 	ProducerIDExpirationMs      int32 `key:"producer.id.expiration.ms"`

@@ -166,8 +166,6 @@ var generalKeys = []Key{
 		Doc: "Copy buffer of the cleaner, in bytes."},
 	{Name: "log.cleaner.io.buffer.load.factor", Type: Double, Default: "0.9", Dynamic: true,
 		Doc: "Maximum load factor of the cleaner's key buffer."},
-	{Name: "log.mapped.appends.enable", Type: Boolean, Default: "true", OwnKey: true,
-		Doc: "Has no effect: every append is a write system call. The key is accepted so that existing configurations load."},
 	{Name: "log.scrub.interval.ms", Type: Long, Default: "604800000", check: atLeast(0), OwnKey: true,
 		Doc: "Time within which the background scrub verifies the checksums of every closed segment once, in milliseconds. 0 turns the scrub off."},
 	{Name: "log.scrub.io.max.bytes.per.second", Type: Long, Default: "8388608", check: atLeast(0), OwnKey: true,

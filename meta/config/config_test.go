@@ -87,6 +87,23 @@ func TestUnknownKeyIsOneWarningThatNamesIt(t *testing.T) {
 	}
 }
 
+// Earlier releases had this key, and files still carry it.
+func TestWithdrawnKeyOnlyWarns(t *testing.T) {
+	t.Parallel()
+	const key = "log.mapped.appends.enable"
+	for _, value := range []string{"true", "false"} {
+		b, warnings, err := load(t, key+"="+value, nil)
+		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Message, key) {
+			t.Fatalf("%s: warnings %v, error %v", value, warnings, err)
+		}
+		// A stored configuration loses only that key.
+		err = b.SetDynamic(nil, map[string]string{key: value, "max.connections": "7"})
+		if total, _ := b.CurrentMaxConnections(); total != 7 || err == nil || !strings.Contains(err.Error(), key) {
+			t.Errorf("%s: max.connections is %d, error %v", value, total, err)
+		}
+	}
+}
+
 func TestUnknownKeySaysWhatWasMeant(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{

@@ -135,6 +135,13 @@ func TestOnlyKaastestIsPromised(t *testing.T) {
 	}
 }
 
+// withdrawn are the released items that are gone on purpose. Each has a step in docs/upgrade.md.
+var withdrawn = []string{"log.mapped.appends.enable", "kaas_log_window_asks_total"}
+
+func isWithdrawn(item string) bool {
+	return slices.ContainsFunc(strings.Fields(item), func(word string) bool { return slices.Contains(withdrawn, word) })
+}
+
 func TestInterfaceOnlyGrows(t *testing.T) {
 	t.Parallel()
 	current, exported := surface(t, root, program(t, "KAAS_BIN")), exportData(t, root)
@@ -144,7 +151,7 @@ func TestInterfaceOnlyGrows(t *testing.T) {
 			counts := map[string]int{}
 			for _, item := range surface(t, dir, binary) {
 				counts[strings.Fields(item)[0]]++
-				if !slices.Contains(current, item) {
+				if !slices.Contains(current, item) && !isWithdrawn(item) {
 					t.Errorf("released and now missing: %s", item)
 				}
 			}

@@ -86,9 +86,6 @@ func (s *Server) URL(prefix string) string {
 	return "s3://" + Bucket + "/" + prefix
 }
 
-// Pid is the server's process id.
-func (s *Server) Pid() int { return s.command.Process.Pid }
-
 func findScript() (string, error) {
 	dir, err := os.Getwd()
 	for ; err == nil && dir != "/"; dir = filepath.Dir(dir) {
