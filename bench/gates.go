@@ -183,10 +183,10 @@ func syscallGate(o guardOptions) (rows []guardRow, err error) {
 	return append(rows, callsPerGB("produce and follow, 64 KB batches, 16 partitions", calls, float64(moved.Bytes)/1e9)...), nil
 }
 
-// traced counts the system calls of the broker while work runs. How often it asks whether the volume is frozen depends on the
-// time between requests, and a commit wakes a loop only if that is not asleep yet: those calls are told apart by its own counts.
+// traced counts the system calls of the broker while work runs. A commit
+// wakes a loop only if that is not asleep yet: those calls are told apart by its own counts.
 func (p paced) traced(s *subject, work func() error) (map[string]int64, error) {
-	apart := map[string][]string{windowAsksMetric: {"pwrite64"}}
+	apart := map[string][]string{}
 	if p.acks == -1 {
 		apart[wakesMetric] = []string{"write", "read"}
 	}

@@ -6,15 +6,12 @@ import (
 )
 
 // Calls whose number depends on timing, and that have the name of others, are counted under the name of the broker's metric of them.
-const (
-	windowAsksMetric = "kaas_log_window_asks_total" // a pwrite64 each, in a base with mapped appends
-	wakesMetric      = "kaas_network_wakes_total"   // a write and a read each
-)
+const wakesMetric = "kaas_network_wakes_total" // a write and a read each
 
 // waitingCalls are the calls by which threads wait for one another and for work.
 // Their number depends on the scheduler: they have a row of their own, with
 // room.
-var waitingCalls = []string{windowAsksMetric, wakesMetric, "futex", "nanosleep", "sched_yield", "poll", "ppoll", "epoll_pwait", "epoll_wait", "epoll_pwait2", "tgkill", "getpid", "gettid",
+var waitingCalls = []string{wakesMetric, "futex", "nanosleep", "sched_yield", "poll", "ppoll", "epoll_pwait", "epoll_wait", "epoll_pwait2", "tgkill", "getpid", "gettid",
 	"rt_sigreturn", "rt_sigprocmask", "restart_syscall", "madvise", "clone", "clone3", "sigaltstack", "clock_nanosleep", "sched_getaffinity", "exit"}
 
 // How often threads wait is of two kinds: 12,000 times a GB when the loops keep each other busy, 27,000 when they let each other
