@@ -112,7 +112,7 @@ func (a *Admin) deleteBefore(r *codec.Request, name string, request *kmsg.Delete
 		return -1, &failure{code: kerr.UnknownTopicOrPartition}
 	}
 	log := a.Logs.Get(name, request.Partition)
-	if state != meta.LedHere || log == nil || meta.UUID(log.TopicID()) != topic.ID {
+	if state != meta.LedHere || log == nil || meta.UUID(log.TopicID) != topic.ID {
 		return -1, &failure{code: kerr.NotLeaderForPartition}
 	}
 	inForce, err := config.ParseTopic(a.Config, topic.Config)

@@ -54,8 +54,8 @@ func (a *Admin) describeLogDirs(r *codec.Request, request *kmsg.DescribeLogDirsR
 	byDir, arriving := make(map[string][]*logstore.Partition), make(map[string][]*logstore.Partition)
 	wanted := wantedPartitions(request.Topics)
 	for _, partition := range all {
-		if request.Topics == nil || wanted[topicPartition{partition.Topic(), partition.ID()}] {
-			byDir[partition.Dir()] = append(byDir[partition.Dir()], partition)
+		if request.Topics == nil || wanted[topicPartition{partition.Topic, partition.ID}] {
+			byDir[partition.Dir().Path] = append(byDir[partition.Dir().Path], partition)
 			if dir, _, _ := partition.Future(); dir != "" {
 				arriving[dir] = append(arriving[dir], partition)
 			}
@@ -107,20 +107,20 @@ func wantedPartitions(topics []kmsg.DescribeLogDirsRequestTopic) map[topicPartit
 // that are being moved (KIP-113); a topic may stand in both lists.
 func describedPartitions(partitions []*logstore.Partition, future bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	slices.SortFunc(partitions, func(a, b *logstore.Partition) int {
-		if order := strings.Compare(a.Topic(), b.Topic()); order != 0 {
+		if order := strings.Compare(a.Topic, b.Topic); order != 0 {
 			return order
 		}
-		return int(a.ID()) - int(b.ID())
+		return int(a.ID) - int(b.ID)
 	})
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
 	for _, partition := range partitions {
-		if len(topics) == 0 || topics[len(topics)-1].Topic != partition.Topic() {
+		if len(topics) == 0 || topics[len(topics)-1].Topic != partition.Topic {
 			topic := kmsg.NewDescribeLogDirsResponseDirTopic()
-			topic.Topic = partition.Topic()
+			topic.Topic = partition.Topic
 			topics = append(topics, topic)
 		}
 		described := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		described.Partition, described.Size = partition.ID(), partition.SizeBytes()
+		described.Partition, described.Size = partition.ID, partition.SizeBytes()
 		if future {
 			_, copied, end := partition.Future()
 			described.IsFuture, described.Size, described.OffsetLag = true, copied, max(partition.LogEndOffset()-end, 0)

@@ -391,7 +391,7 @@ func TestDeleteRecordsAndLogDirs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := store.Get("t", 0).Append(records, logstore.AppendOptions{}); err != nil {
+		if _, err := store.Get("t", 0).AppendRecords(records, logstore.AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if code, low := purge(2, "t", 0, []int64{-1, i + 1}[i%2]); code != 0 || low != i+1 {

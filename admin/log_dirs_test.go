@@ -46,7 +46,7 @@ func TestAlterReplicaLogDirs(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := first
-	if log.Dir() == first {
+	if log.Dir().Path == first {
 		other = second
 	}
 	denied := false
@@ -60,7 +60,7 @@ func TestAlterReplicaLogDirs(t *testing.T) {
 			partition  int32
 			want       int16
 		}{
-			{log.Dir(), "t", 0, 0}, {log.Dir() + "/", "t", 0, 0}, {log.Dir(), "t", 7, 3}, {log.Dir(), "nope", 0, 3},
+			{log.Dir().Path, "t", 0, 0}, {log.Dir().Path + "/", "t", 0, 0}, {log.Dir().Path, "t", 7, 3}, {log.Dir().Path, "nope", 0, 3},
 			{filepath.Join(first, "deeper"), "t", 0, 57}, {"relative", "t", 0, 57}, {"", "nope", 0, 57}, {other, "t", 0, 0},
 		} {
 			if got := h.moveTo(version, test.dir, test.topic, test.partition); got != test.want {
@@ -69,7 +69,7 @@ func TestAlterReplicaLogDirs(t *testing.T) {
 		}
 	}
 	denied = true
-	if got := h.moveTo(2, log.Dir(), "t", 0); got != 31 {
+	if got := h.moveTo(2, log.Dir().Path, "t", 0); got != 31 {
 		t.Error(got)
 	}
 }

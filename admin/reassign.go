@@ -37,7 +37,7 @@ func (a inCluster) checkLogDir(key topicPartition, log *logstore.Partition, targ
 		return kerr.UnknownTopicOrPartition
 	case log == nil:
 		return kerr.ReplicaNotAvailable // Kafka's tool tries again after the reassignment
-	case log.Dir() != target:
+	case log.Dir().Path != target:
 		a.Logger.Warn("a partition cannot move to another volume in cluster mode", "topic", key.topic, "partition", key.partition, "dir", a.configuredDir(target))
 		return kerr.InvalidRequest
 	}

@@ -519,27 +519,43 @@ func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking b
 		}
 	}
 	if p.fetchOffset >= p.bound || p.fetchOffset < p.logStartOffset {
-		if !log.InRange(p.fetchOffset) {
+		if !log.Reader().InRange(p.fetchOffset) {
 			return logstore.ErrOffsetOutOfRange
 		}
 		if max(p.fetchOffset, p.logStartOffset) >= p.bound { // nothing to read, without a look at the segments
 			return log.Err() // offline: not a partition without news
 		}
 	}
-	if maxBytes == 0 && !first && !log.IsRemote(p.fetchOffset) {
+	if maxBytes == 0 && !first && !log.Reader().IsRemote(p.fetchOffset) {
 		return nil // a remote offset is read all the same, which tells the cache that its block is still wanted
 	}
 	var err error
 	switch {
 	case o.committed:
 		p.abortedFrom = len(o.aborted)
-		p.slice, o.aborted, err = log.ReadWithAborted(p.fetchOffset, maxBytes, first, !blocking, o.aborted)
+		p.slice, o.aborted, err = log.Reader().ReadWithAborted(logstore.ReadRequest{
+			Offset:      p.fetchOffset,
+			MaxBytes:    maxBytes,
+			MinOneBatch: first,
+			NoWait:      !blocking,
+		}, o.aborted)
 		p.abortedTo = len(o.aborted)
 		p.lastStableOffset = max(p.lastStableOffset, p.slice.VisibleEnd)
 	case blocking:
-		p.slice, err = log.Read(p.fetchOffset, maxBytes, first, logstore.ReadUncommitted)
+		p.slice, err = log.Reader().Read(logstore.ReadRequest{
+			Offset:      p.fetchOffset,
+			MaxBytes:    maxBytes,
+			MinOneBatch: first,
+			Isolation:   logstore.ReadUncommitted,
+		})
 	default:
-		p.slice, err = log.ReadNoWait(p.fetchOffset, maxBytes, first, logstore.ReadUncommitted)
+		p.slice, err = log.Reader().Read(logstore.ReadRequest{
+			Offset:      p.fetchOffset,
+			MaxBytes:    maxBytes,
+			MinOneBatch: first,
+			Isolation:   logstore.ReadUncommitted,
+			NoWait:      true,
+		})
 	}
 	// The read may have seen later watermarks. Records past the reported ones would give the consumer a negative lag.
 	p.highWatermark = max(p.highWatermark, p.slice.VisibleEnd)
@@ -558,7 +574,7 @@ func (p *fetchPartition) diverges(log *logstore.Partition, blocking bool) (bool,
 	}
 	if end < p.fetchOffset {
 		var err error
-		end, err = log.EndOfCopiedGap(end, !blocking)
+		end, err = log.Mirrored().EndOfGap(end, !blocking)
 		if err != nil || p.fetchOffset <= end { // the gap may hide whole epochs, too
 			return false, err
 		}

@@ -194,7 +194,7 @@ func (l *listOffsets) lookup(topic string, asked *kmsg.ListOffsetsRequestTopicPa
 	isolation := l.isolation()
 	switch asked.Timestamp {
 	case timestampLatest:
-		answer.Offset, answer.LeaderEpoch = served.VisibleEnd(log, isolation), log.RecordEpoch()
+		answer.Offset, answer.LeaderEpoch = served.VisibleEnd(log, isolation), log.Mirrored().RecordEpoch()
 		answerGaps(log, asked, answer)
 	case timestampEarliest:
 		answerOffset(log, log.LogStartOffset(), answer)
@@ -203,15 +203,15 @@ func (l *listOffsets) lookup(topic string, asked *kmsg.ListOffsetsRequestTopicPa
 			return answerLost(log, answer)
 		}
 	case timestampEarliestLocal:
-		answerOffset(log, log.Tiers().LocalStartOffset, answer)
+		answerOffset(log, log.Tier.Tiers().LocalStartOffset, answer)
 	case timestampLatestTiered:
-		if answerOffset(log, log.Tiers().LastTieredOffset, answer); answer.Offset < log.LogStartOffset() {
+		if answerOffset(log, log.Tier.Tiers().LastTieredOffset, answer); answer.Offset < log.LogStartOffset() {
 			answer.LeaderEpoch = -1 // as in Kafka, which keeps no epochs below the log start
 		}
 	case timestampEarliestToUpload:
-		answerOffset(log, log.Tiers().PendingUploadOffset, answer)
+		answerOffset(log, log.Tier.Tiers().PendingUploadOffset, answer)
 	default:
-		if !log.IsRemote(log.LogStartOffset()) {
+		if !log.Reader().IsRemote(log.LogStartOffset()) {
 			err := lookupByTime(context.Background(), log, asked.Timestamp, isolation, answer)
 			if remotelog.PendingOf(err) == nil { // else the first eviction came in between
 				return err
@@ -227,7 +227,7 @@ func answerOffset(log *logstore.Partition, offset int64, answer *kmsg.ListOffset
 	if answer.Offset = offset; offset < 0 {
 		return
 	}
-	answer.LeaderEpoch = log.RecordEpoch()
+	answer.LeaderEpoch = log.Mirrored().RecordEpoch()
 	if epoch, found := epochOfOffset(log, offset); found {
 		answer.LeaderEpoch = epoch
 	}
@@ -240,7 +240,7 @@ func lookupByTime(ctx context.Context, log *logstore.Partition, timestampMs int6
 	if timestampMs == timestampMax {
 		at, found, err = newestRecord(ctx, log, isolation)
 	} else {
-		at, found, err = log.OffsetForTimestamp(ctx, timestampMs, isolation)
+		at, found, err = log.Reader().OffsetForTimestamp(ctx, timestampMs, isolation)
 	}
 	if err != nil || !found {
 		return err
@@ -257,7 +257,7 @@ func newestRecord(ctx context.Context, log *logstore.Partition, isolation logsto
 	if of == logstore.ReadCommitted {
 		of = logstore.ReadUncommitted
 	}
-	at, found, err = log.MaxTimestamp(ctx, of)
+	at, found, err = log.Reader().MaxTimestamp(ctx, of)
 	if err == nil && !found {
 		at = logstore.TimestampOffset{Offset: log.LogStartOffset(), TimestampMs: -1}
 		at.LeaderEpoch, _ = epochOfOffset(log, at.Offset)
@@ -296,7 +296,7 @@ func knownTimestamp(timestamp int64, version int16) bool {
 // epochOfOffset finds the leader epoch under which the offset was written. The
 // end of an epoch is the start of the next one, and epochs are few.
 func epochOfOffset(log *logstore.Partition, offset int64) (int32, bool) {
-	for epoch := log.RecordEpoch(); epoch >= 0; {
+	for epoch := log.Mirrored().RecordEpoch(); epoch >= 0; {
 		// The largest epoch below this one ends where this one begins.
 		previous, end := log.EndOffsetForEpoch(epoch - 1)
 		if previous < 0 || end <= offset {

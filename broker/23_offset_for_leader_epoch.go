@@ -93,7 +93,7 @@ func (b *Broker) offsetForLeaderEpoch(topic string, asked *kmsg.OffsetForLeaderE
 		return answer, true
 	}
 	epoch, epochEnd := endOffsetForEpoch(state.Log, asked.LeaderEpoch)
-	end, err := state.Log.EndOfCopiedGap(epochEnd, !blocking)
+	end, err := state.Log.Mirrored().EndOfGap(epochEnd, !blocking)
 	switch {
 	case !blocking && errors.Is(err, logstore.ErrWouldBlock):
 		return answer, false
@@ -119,7 +119,7 @@ func (b *Broker) offsetForLeaderEpoch(topic string, asked *kmsg.OffsetForLeaderE
 // that has read further must wait for the copy, and would take its end for a truncation. The
 // promotion begins a new epoch, so the consumer then asks again.
 func endAtSource(log *logstore.Partition, epoch int32) (end int64, beyond bool) {
-	if !log.ReadOnly() || epoch < 0 || epoch < log.RecordEpoch() {
+	if !log.ReadOnly() || epoch < 0 || epoch < log.Mirrored().RecordEpoch() {
 		return 0, false
 	}
 	end, known := log.SourceEnd()

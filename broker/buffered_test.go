@@ -30,7 +30,7 @@ func TestProduceKeepsItsOrderAcrossRoutes(t *testing.T) {
 	b, tails := newBufferingBroker(t, 8<<10)
 	for partition := range int32(2) {
 		log := b.Store.Get("t", partition)
-		c := log.Config()
+		c := *log.Config()
 		c.SegmentBytes, c.LogAppendTime = 100<<10, partition == 1
 		log.SetConfig(c)
 	}

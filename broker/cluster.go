@@ -82,6 +82,6 @@ func (r Removals) RestoreOffsets(ctx context.Context, shards int32, topic string
 
 // AppendMarker appends a marker that was saved while the partition had no live holder.
 func (r Removals) AppendMarker(ctx context.Context, log *logstore.Partition, m assignment.Marker) error {
-	r.broker.observer.TrashedLog(log.Topic(), log.ID()) // this sets log.Context, which commits read
+	r.broker.observer.TrashedLog(log.Topic, log.ID) // this sets log.Context, which commits read
 	return r.broker.coordinators.AppendSavedMarker(ctx, log, m)
 }

@@ -16,12 +16,12 @@ func TestOffsetInACopiedGapIsNoTruncation(t *testing.T) {
 	testutil.Must(t, b.TopicCreator.EnsureTopic(t.Context(), "t", 1, following))
 	state, _ := b.catalog.Partition("t", 0)
 	log := state.Log
-	testutil.Must(t, log.Follow("source", [16]byte{1}, 3))
+	testutil.Must(t, log.Mirrored().Follow("source", [16]byte{1}, 3))
 	for i, epoch := range []int32{1, 3} {
 		v := batch.View(testBatch("copied"))
 		v.SetBaseOffset(int64(i) * 10)
 		v.SetPartitionLeaderEpoch(epoch)
-		testutil.Must(t, log.AppendCopied(log.LogEndOffset(), v))
+		testutil.Must(t, log.Mirrored().Append(log.LogEndOffset(), v))
 	}
 	testutil.Await(t, "the copy is committed", func() bool { return log.HighWatermark() == 11 })
 	log.NoteSourceEnd(11)
@@ -48,7 +48,7 @@ func TestOffsetInACopiedGapIsNoTruncation(t *testing.T) {
 		}
 	}
 	check()
-	testutil.Must(t, log.Promote())
+	testutil.Must(t, log.Mirrored().Promote())
 	put(t, b, "t", 0, "own", "records")
 	check()
 }

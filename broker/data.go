@@ -117,7 +117,7 @@ func (b *Broker) Advanced(p *logstore.Partition) {
 // Failed implements logstore.Listener. Waiting produces hear of it through their
 // commit, waiting fetches are woken to find the error.
 func (b *Broker) Failed(p *logstore.Partition, err error) {
-	b.Logger.Error("partition is offline", "topic", p.Topic(), "partition", p.ID(), "error", err)
+	b.Logger.Error("partition is offline", "topic", p.Topic, "partition", p.ID, "error", err)
 	if state := served.PartitionOf(p); state != nil {
 		b.wakeFetches(state)
 	}

@@ -87,13 +87,13 @@ func tieredBroker(t *testing.T, files vfs.FS, changes ...func(*config.Broker)) (
 	})
 
 	log := b.Store.Get("t", 0)
-	c := log.Config()
+	c := *log.Config()
 	c.RemoteStorage, c.LocalRetentionMs, c.LocalRetentionBytes = true, 1, -1
 	log.SetConfig(c)
-	log.SetArchived([]remotelog.Segment{{
+	log.Tier.SetArchived([]remotelog.Segment{{
 		EndOffset: 1, SizeBytes: int64(len(r.batch)), MaxTimestampMs: r.batch.MaxTimestamp(), LastHeaderSum: remotelog.HeaderSum(r.batch), Locator: "x",
 	}})
-	testutil.Await(t, "the eviction", func() bool { return log.IsRemote(0) })
+	testutil.Await(t, "the eviction", func() bool { return log.Reader().IsRemote(0) })
 	c.LocalRetentionMs = -1
 	log.SetConfig(c)
 	return b, r

@@ -20,7 +20,7 @@ func TestWatermarksCoverTheRecordsOfAResponse(t *testing.T) {
 		t.Fatal(refused)
 	}
 	log := l.Partition.Log
-	config := log.Config()
+	config := *log.Config()
 	config.FlushMessages = records // each append moves the watermarks, so they move often
 	log.SetConfig(config)
 	appended := make(chan error, 1)
@@ -28,7 +28,7 @@ func TestWatermarksCoverTheRecordsOfAResponse(t *testing.T) {
 		var err error
 		for one := testBatch("a"); err == nil && log.LogEndOffset() < records; {
 			batch.View(one).SetBaseOffset(0)
-			_, err = log.Append(one, logstore.AppendOptions{})
+			_, err = log.AppendRecords(one, logstore.AppendOptions{})
 		}
 		appended <- err
 	}()

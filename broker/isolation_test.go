@@ -15,7 +15,7 @@ import (
 func transactional(t testing.TB, log *logstore.Partition, producerID int64, sequence int32, value string) {
 	t.Helper()
 	records := buildBatch(batch.Builder{HasProducer: true, Transactional: true, ProducerID: producerID, BaseSequence: sequence}, value)
-	if _, err := log.Append(records, logstore.AppendOptions{Origin: logstore.OriginClient, LeaderEpoch: log.LeaderEpoch()}); err != nil {
+	if _, err := log.AppendRecords(records, logstore.AppendOptions{Origin: logstore.OriginClient, LeaderEpoch: log.LeaderEpoch()}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -23,7 +23,7 @@ func transactional(t testing.TB, log *logstore.Partition, producerID int64, sequ
 func endTransaction(t testing.TB, log *logstore.Partition, producerID int64, commit bool) {
 	t.Helper()
 	marker := batch.EndTxnMarker(nil, producerID, 0, commit, 0, time.Now().UnixMilli())
-	if _, err := log.Append(marker, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: log.LeaderEpoch()}); err != nil {
+	if _, err := log.AppendRecords(marker, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: log.LeaderEpoch()}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -95,7 +95,7 @@ func epochLog(t *testing.T) *Broker {
 	b := newDataBroker(t, testTopics{"t": 1})
 	log := b.catalog.Topic("t").Partitions[0].Log
 	for _, epoch := range []int32{0, 0, 2, 5} {
-		if _, err := log.Append(testBatch("x"), logstore.AppendOptions{LeaderEpoch: epoch}); err != nil {
+		if _, err := log.AppendRecords(testBatch("x"), logstore.AppendOptions{LeaderEpoch: epoch}); err != nil {
 			t.Fatal(err)
 		}
 	}

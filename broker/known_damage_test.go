@@ -21,7 +21,7 @@ func TestShareFetchStopsAtKnownDamage(t *testing.T) {
 	f.produce(0, 2, 100)
 	f.produce(0, 2, 100)
 
-	segment, err := files.OpenFile(layout.SegmentFile(filepath.Join(log.Dir(), "t-0"), 0, layout.LogSuffix), 0)
+	segment, err := files.OpenFile(layout.SegmentFile(filepath.Join(log.Dir().Path, "t-0"), 0, layout.LogSuffix), 0)
 	testutil.Must(t, err)
 	_, err = segment.WriteAt([]byte("9"), second+batch.HeaderBytes+50)
 	testutil.Must(t, errors.Join(err, segment.Close()))

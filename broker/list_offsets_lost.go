@@ -29,7 +29,7 @@ func answerGaps(log *logstore.Partition, asked *kmsg.ListOffsetsRequestTopicPart
 	answer *kmsg.ListOffsetsResponseTopicPartition) {
 	asked.UnknownTags.Each(func(tag uint32, _ []byte) {
 		if tag == offsetgap.Tag {
-			answer.UnknownTags.Set(tag, log.Gaps().Encode())
+			answer.UnknownTags.Set(tag, log.Gaps().List().Encode())
 		}
 	})
 }

@@ -45,7 +45,7 @@ func TestEvictedProducerStaysFenced(t *testing.T) {
 	testutil.Await(t, "the eviction of the producer", func() bool {
 		skipped.Add(int64(time.Minute))
 		memory.Reclaim()
-		return b.Store.Get("t", 0).CheckProducer(zombie.id, zombie.epoch, false, false, 0) == nil
+		return b.Store.Get("t", 0).Producers().CheckEpochs(zombie.id, zombie.epoch, false, false, 0) == nil
 	})
 	for _, version := range []int16{9, 12} {
 		if r := zombie.produce(version, 0, 0, "v"); r.ErrorCode != kerr.InvalidProducerEpoch.Code {

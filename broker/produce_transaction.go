@@ -71,7 +71,7 @@ func (o *produceOperation) beginVerification(adds bool) (asked []*producePartiti
 			continue
 		}
 		v := batch.View(p.batch)
-		p.checks.guard = p.state.Log.BeginVerification(
+		p.checks.guard = p.state.Log.Producers().BeginVerification(
 			v.ProducerID(), v.ProducerEpoch(), v.BaseSequence(), adds)
 		if p.checks.invalid != nil && p.checks.guard == 0 { // the transaction is open already
 			o.rejectInvalid(p)

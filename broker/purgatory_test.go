@@ -20,7 +20,7 @@ func TestWakesAreDeferredToTheEndOfFrames(t *testing.T) {
 	topic := b.catalog.Topic("t")
 	for i := range topic.Partitions {
 		log := topic.Partitions[i].Log
-		config := log.Config()
+		config := *log.Config()
 		config.FlushMessages = 1 << 40 // visible at once
 		log.SetConfig(config)
 	}

@@ -24,7 +24,12 @@ import (
 func deadLetters(t *testing.T, b *Broker, topic string, n int64) string {
 	t.Helper()
 	testutil.Await(t, "the dead letters are committed", func() bool { log := b.Store.Get(topic, 0); return log != nil && log.HighWatermark() >= n })
-	slice, err := b.Store.Get(topic, 0).Read(0, 1<<20, true, logstore.ReadUncommitted)
+	slice, err := b.Store.Get(topic, 0).Reader().Read(logstore.ReadRequest{
+		Offset:      0,
+		MaxBytes:    1 << 20,
+		MinOneBatch: true,
+		Isolation:   logstore.ReadUncommitted,
+	})
 	testutil.Must(t, err)
 	defer slice.Release()
 	records := make([]byte, slice.Len)

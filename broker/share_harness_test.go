@@ -112,7 +112,7 @@ func (f *shareFixture) produce(partition int32, n, valueBytes int) {
 func (f *shareFixture) append(partition int32, records []byte, origin logstore.Origin) {
 	f.t.Helper()
 	log := f.log(partition)
-	result, err := log.Append(records, logstore.AppendOptions{Origin: origin, LeaderEpoch: log.LeaderEpoch()})
+	result, err := log.AppendRecords(records, logstore.AppendOptions{Origin: origin, LeaderEpoch: log.LeaderEpoch()})
 	if err == nil {
 		committed := make(chan error, 1)
 		log.WhenCommitted(&logstore.Waiter{Offset: result.LastOffset + 1, Done: func(_ *logstore.Waiter, err error) { committed <- err }})

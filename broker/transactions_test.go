@@ -143,12 +143,17 @@ func committedValues(t testing.TB, b *Broker, partition int32) []string {
 	t.Helper()
 	log := b.catalog.Topic("t").Partitions[partition].Log
 	testutil.Await(t, "every transaction has ended", func() bool { return log.LastStableOffset() == log.LogEndOffset() })
-	aborted, err := log.AbortedTransactions(0, log.LogEndOffset(), nil)
+	aborted, err := log.Reader().Aborted(nil, 0, log.LogEndOffset(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var values []string
-	slice, err := log.Read(0, 1<<20, true, logstore.ReadCommitted)
+	slice, err := log.Reader().Read(logstore.ReadRequest{
+		Offset:      0,
+		MaxBytes:    1 << 20,
+		MinOneBatch: true,
+		Isolation:   logstore.ReadCommitted,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

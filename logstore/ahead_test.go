@@ -59,7 +59,7 @@ func TestSpaceAheadOfALog(t *testing.T) {
 	for range few {
 		put(t, p, records(value))
 	}
-	first := filepath.Join(p.log.Path(), "00000000000000000000.log")
+	first := filepath.Join(p.Path(), "00000000000000000000.log")
 	testutil.Eventually(t, func() error { // the last of several wishes; what came of the ones before is written over
 		if n := behind(t, first); n < 1<<20-slack {
 			return fmt.Errorf("%d bytes behind the end of a log that grows fast", n)
@@ -78,7 +78,7 @@ func TestSpaceAheadOfALog(t *testing.T) {
 		}
 		return nil
 	})
-	second := filepath.Join(p.log.Path(), fmt.Sprintf("%020d.log", p.log.Segments().Active().BaseOffset))
+	second := filepath.Join(p.Path(), fmt.Sprintf("%020d.log", p.Segments().Active().BaseOffset))
 	h.stop()
 	if n := behind(t, second); n > slack {
 		t.Errorf("%d bytes behind the end after a stop", n)
@@ -152,7 +152,7 @@ func fullDiskGetsSpaceAheadBack(t *testing.T, reason error) {
 	})
 	full.Store(true)
 	testutil.Eventually(t, func() error { // a wish of before may be granted after the first
-		if _, err := slow.Append(records("b"), AppendOptions{}); !errors.Is(err, ErrStorage) || !errors.Is(err, reason) {
+		if _, err := slow.AppendRecords(records("b"), AppendOptions{}); !errors.Is(err, ErrStorage) || !errors.Is(err, reason) {
 			t.Fatalf("append on a full disk: %v", err)
 		}
 		if n := h.s.segments.AheadBytes(); n != 0 {

@@ -142,13 +142,16 @@ func (r AppendResult) Waiter(done func(error)) *Waiter {
 }
 
 // Isolation bounds what a read may see.
-type Isolation uint8
+type Isolation = locallog.Isolation
+
+// ReadRequest describes a read.
+type ReadRequest = locallog.ReadRequest
 
 // Isolation levels.
 const (
-	ReadLogEnd      = Isolation(locallog.ReadLogEnd)      // everything that was appended
-	ReadUncommitted = Isolation(locallog.ReadUncommitted) // below the high watermark
-	ReadCommitted   = Isolation(locallog.ReadCommitted)   // below the last stable offset
+	ReadLogEnd      = locallog.ReadLogEnd      // everything that was appended
+	ReadUncommitted = locallog.ReadUncommitted // below the high watermark
+	ReadCommitted   = locallog.ReadCommitted   // below the last stable offset
 )
 
 // AbortedTxn is one entry of the aborted-transaction index.

@@ -7,7 +7,7 @@ import "kaas/internal/storage/locallog"
 //
 // On an error nothing has happened: offsets, producer state, indexes and watermarks are as before. After success the
 // records are not yet durable: see WhenCommitted.
-func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error) {
+func (p *Partition) AppendRecords(records []byte, o AppendOptions) (AppendResult, error) {
 	a := locallog.Append{
 		Records:      records,
 		Origin:       locallog.Origin(o.Origin),
@@ -20,7 +20,7 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 		AwaitsCommit: o.AwaitsCommit,
 		NoWait:       o.NoWait,
 	}
-	if err := a.Begin(&p.log); err != nil {
+	if err := a.Begin(&p.Log); err != nil {
 		return AppendResult{LogAppendTimeMs: -1}, err
 	}
 	if a.Config.CleanupCompact && o.Origin == OriginClient {
@@ -30,12 +30,12 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 	if err == nil {
 		err = p.validate(&a, &o)
 	}
-	if err != nil && o.Verify && p.log.Producers().Unverified(records, o.Guard) {
+	if err != nil && o.Verify && p.Producers().Unverified(records, o.Guard) {
 		// As in Kafka, the coordinator hears of the batch, and may add the partition, before it is validated.
 		err = ErrUnverified
 	}
 	if err != nil {
-		return AppendResult{LogAppendTimeMs: -1}, p.log.Wrap(err)
+		return AppendResult{LogAppendTimeMs: -1}, p.Wrap(err)
 	}
 	if a.Info.Decoded {
 		p.store.counters.CountCheckBatches.Add(1)
@@ -57,25 +57,21 @@ func (p *Partition) Append(records []byte, o AppendOptions) (AppendResult, error
 // closes sealed segments.
 func (p *Partition) TryAppend(records []byte, o AppendOptions) (AppendResult, error) {
 	if o.NoWait {
-		if p.log.TooManyFiles() {
+		if p.TooManyFiles() {
 			return AppendResult{LogAppendTimeMs: -1}, ErrWouldBlock
 		}
-		return p.Append(records, o)
+		return p.AppendRecords(records, o)
 	}
-	d := p.log.Dir()
+	d := p.Dir()
 	if err := d.EnterAppend(); err != nil {
-		return AppendResult{LogAppendTimeMs: -1}, p.log.Wrap(err)
+		return AppendResult{LogAppendTimeMs: -1}, p.Wrap(err)
 	}
 	defer d.LeaveAppend()
-	if p.log.TooManyFiles() {
-		p.log.CloseSealed()
+	if p.TooManyFiles() {
+		p.CloseSealed()
 	}
-	return p.Append(records, o)
+	return p.AppendRecords(records, o)
 }
-
-// WhenCommitted calls w.Done once, when every offset below w.Offset is committed by the flush policy or the partition
-// failed; possibly before it returns. Set w.OpenCount before acknowledging records; see OpenCount.
-func (p *Partition) WhenCommitted(w *Waiter) { p.log.WhenCommitted(w) }
 
 // WriteBuffered writes the records that a partition has buffered in memory to its active segment,
 // without a sync. It is for readers of the files, and may wait for the volume.
@@ -85,5 +81,5 @@ func (p *Partition) WhenCommitted(w *Waiter) { p.log.WhenCommitted(w) }
 // offline or not open there.
 func (s *Store) WriteBuffered(logDir, topic string, partition int32) bool {
 	p := s.Get(topic, partition)
-	return p != nil && p.log.WriteTail() && p.Dir() == logDir
+	return p != nil && p.WriteTail() && p.Dir().Path == logDir
 }

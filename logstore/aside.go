@@ -23,7 +23,7 @@ func (s *Store) SetAside(topic string, topicID [16]byte, partition int32) error 
 	}
 	defer done()
 	s.known.Forget(key)
-	if p := s.Get(topic, partition); p != nil && p.log.TopicID == topicID {
+	if p := s.Get(topic, partition); p != nil && p.TopicID == topicID {
 		_, err = s.setStray(p)
 	}
 	return err
@@ -67,8 +67,8 @@ func (s *Store) locate(key checkpoint.Key, topicID [16]byte) (dirs []string, err
 		return nil, err
 	}
 	defer done()
-	if p := s.Get(key.Topic, key.Partition); p != nil && p.log.TopicID == topicID {
-		dirs = append(dirs, p.Dir())
+	if p := s.Get(key.Topic, key.Partition); p != nil && p.TopicID == topicID {
+		dirs = append(dirs, p.Dir().Path)
 	}
 	found, err := s.strays.Find(s.fs, key, topicID)
 	for _, stray := range found {
@@ -88,7 +88,7 @@ func (s *Store) Purge(topic string, topicID [16]byte, partition int32) error {
 	}
 	defer done()
 	s.notePurged(topicID)
-	if p := s.Get(topic, partition); p != nil && p.log.TopicID == topicID {
+	if p := s.Get(topic, partition); p != nil && p.TopicID == topicID {
 		if err := s.remove(p); err != nil {
 			return err
 		}
@@ -106,7 +106,7 @@ func (s *Store) Purge(topic string, topicID [16]byte, partition int32) error {
 		s.janitor.Remove(deleted)
 	}
 	if s.Shared() { // the other brokers take a success to mean that the id is free
-		err = errors.Join(err, s.finishDeletions(func(p *Partition) bool { return p.log.TopicID == topicID && p.log.Partition == partition }))
+		err = errors.Join(err, s.finishDeletions(func(p *Partition) bool { return p.TopicID == topicID && p.ID == partition }))
 	}
 	if err != nil {
 		return fmt.Errorf("%s-%d: %w: %w", topic, partition, ErrStorage, err)

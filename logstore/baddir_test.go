@@ -108,7 +108,7 @@ func TestDirectoryThatCantBeUsed(t *testing.T) {
 				for _, topic := range []string{"t1", "t2", "t3", "t4"} {
 					p := v.partition(topic)
 					put(t, p, records(topic))
-					if p.Dir() == v.b {
+					if p.Dir().Path == v.b {
 						inB = append(inB, topic)
 					} else {
 						inA = append(inA, topic)
@@ -192,7 +192,7 @@ func TestDirectoryThatFailsInItsRecovery(t *testing.T) {
 	put(t, v.partition("t1"), records("t1"))
 	put(t, v.partition("t2"), records("t2"))
 	inA, inB := "t1", "t2"
-	if v.partition("t1").Dir() == v.b {
+	if v.partition("t1").Dir().Path == v.b {
 		inA, inB = inB, inA
 	}
 	v.stop()

@@ -24,7 +24,7 @@ func BenchmarkAppend(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				batch.View(plain).SetBaseOffset(0)
-				if _, err := p.Append(plain, AppendOptions{}); err != nil {
+				if _, err := p.AppendRecords(plain, AppendOptions{}); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -40,7 +40,7 @@ func BenchmarkRead(b *testing.B) {
 		plain := stamped(h.s.nowMs(), strings.Repeat("x", size))
 		for range 1000 {
 			batch.View(plain).SetBaseOffset(0)
-			if _, err := p.Append(plain, AppendOptions{}); err != nil {
+			if _, err := p.AppendRecords(plain, AppendOptions{}); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -48,9 +48,9 @@ func BenchmarkRead(b *testing.B) {
 			b.Run(fmt.Sprint(size, "/", name), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
-					s, err := p.ReadNoWait(at, 1<<20, true, ReadUncommitted)
+					s, err := readNoWait(p, at, 1<<20, true, ReadUncommitted)
 					if errors.Is(err, ErrWouldBlock) { // once: the index is opened
-						s, err = p.Read(at, 1<<20, true, ReadUncommitted)
+						s, err = readAt(p, at, 1<<20, true, ReadUncommitted)
 					}
 					if err != nil || s.Len == 0 {
 						b.Fatal(err)
@@ -159,13 +159,13 @@ func BenchmarkAppendWhileRolling(b *testing.B) {
 	var took, rolled []time.Duration
 	for b.Loop() {
 		batch.View(plain).SetBaseOffset(0)
-		active := p.log.Segments().Active()
+		active := p.Segments().Active()
 		started := time.Now()
-		if _, err := p.Append(plain, AppendOptions{}); err != nil {
+		if _, err := p.AppendRecords(plain, AppendOptions{}); err != nil {
 			b.Fatal(err)
 		}
 		took = append(took, time.Since(started))
-		if p.log.Segments().Active() != active {
+		if p.Segments().Active() != active {
 			rolled = append(rolled, took[len(took)-1])
 		}
 	}

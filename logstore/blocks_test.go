@@ -141,7 +141,7 @@ func (r *largeRounds) round(afterFirstBlock func()) {
 }
 
 func (r *largeRounds) appendAndAwait(p *Partition, value string, done func()) {
-	result, err := p.Append(records(value), AppendOptions{})
+	result, err := p.AppendRecords(records(value), AppendOptions{})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -164,7 +164,7 @@ func (r *largeRounds) expectAllAfterPowerFailure() {
 		r.t.Fatal(err)
 	}
 	for _, p := range r.partitions {
-		expect(r.t, s.Get(p.Topic(), 0), r.values...)
+		expect(r.t, s.Get(p.Topic, 0), r.values...)
 	}
 	if err := errors.Join(s.Close(r.t.Context()), clone.Close()); err != nil {
 		r.t.Fatal(err)
@@ -177,7 +177,7 @@ func TestNextBlockIsFilledDuringAWrite(t *testing.T) {
 	last := r.partitions[largeRoundLogs-1]
 	var lastWasRead atomic.Bool
 	r.onRead.Store(new(func(name string) error {
-		if strings.Contains(name, last.Topic()+"-0") {
+		if strings.Contains(name, last.Topic+"-0") {
 			lastWasRead.Store(true)
 		}
 		return nil
@@ -196,7 +196,7 @@ func TestNextBlockIsFilledDuringAWrite(t *testing.T) {
 	testutil.Await(t, "the second block is filled", lastWasRead.Load)
 	for _, p := range r.partitions {
 		if p.HighWatermark() == p.LogEndOffset() {
-			t.Errorf("the records of %s are visible before their block is written", p.Topic())
+			t.Errorf("the records of %s are visible before their block is written", p.Topic)
 		}
 	}
 	close(proceed)
@@ -212,8 +212,8 @@ func TestForgetDropsThePreparedBlock(t *testing.T) {
 	last := r.partitions[largeRoundLogs-1]
 	before := r.pipeline.Counters.JournalBytes.Load()
 	r.round(func() {
-		last.log.Sync()
-		if err := r.pipeline.Forget(commit.AllSegments, last.log.Commits()); err != nil {
+		last.Sync()
+		if err := r.pipeline.Forget(commit.AllSegments, last.Commits()); err != nil {
 			t.Error(err)
 		}
 	})
@@ -263,7 +263,7 @@ func TestBlockOfManyLogs(t *testing.T) {
 		committed.Add(1)
 		r.appendAndAwait(p, "second", func() {
 			if p.HighWatermark() != 2 {
-				t.Errorf("%s has answered before its record is visible", p.Topic())
+				t.Errorf("%s has answered before its record is visible", p.Topic)
 			}
 			committed.Done()
 		})

@@ -36,7 +36,7 @@ func holdingTails(t *testing.T, before func(vfs.Op) error, change ...func(*Optio
 
 func putAwaited(t *testing.T, p *Partition, b []byte) {
 	t.Helper()
-	r, err := p.Append(b, AppendOptions{AwaitsCommit: true})
+	r, err := p.AppendRecords(b, AppendOptions{AwaitsCommit: true})
 	if err == nil {
 		err = awaitAppend(p, r)
 	}
@@ -47,7 +47,7 @@ func putAwaited(t *testing.T, p *Partition, b []byte) {
 
 func missingInFile(t *testing.T, p *Partition) int64 {
 	t.Helper()
-	g := p.log.Segments().Active()
+	g := p.Segments().Active()
 	file, err := vfs.ReadFile(p.store.fs, g.Path(layout.LogSuffix), 1<<30)
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +99,7 @@ func TestReadsDoNotDependOnWhereTheBytesAre(t *testing.T) {
 			}
 			offset := max(p.HighWatermark()-1-random.Int64N(1<<random.IntN(10)), 0)
 			count(compareReads(t, p, twin, offset, random.IntN(1<<random.IntN(20)), i%2 == 0))
-			found, ok, err := p.OffsetForTimestamp(t.Context(), 1000+offset/2, ReadUncommitted)
+			found, ok, err := p.Reader().OffsetForTimestamp(t.Context(), 1000+offset/2, ReadUncommitted)
 			if err != nil || !ok || found.Offset != offset/2*2 {
 				t.Fatalf("the time of offset %d is at %+v: %v", offset, found, err)
 			}
@@ -113,8 +113,8 @@ func TestReadsDoNotDependOnWhereTheBytesAre(t *testing.T) {
 
 func compareReads(t *testing.T, p, twin *Partition, offset int64, maxBytes int, minOne bool) (buffered, all int) {
 	t.Helper()
-	got, err := p.Read(offset, maxBytes, minOne, ReadUncommitted)
-	want, twinErr := twin.Read(offset, maxBytes, minOne, ReadUncommitted)
+	got, err := readAt(p, offset, maxBytes, minOne, ReadUncommitted)
+	want, twinErr := readAt(twin, offset, maxBytes, minOne, ReadUncommitted)
 	defer got.Release()
 	defer want.Release()
 	if err != nil || twinErr != nil || got.Len != want.Len || got.More() != want.More() || got.Older() != want.Older() {
@@ -154,7 +154,7 @@ func TestAppendsThatDoNotWaitReachTheFile(t *testing.T) {
 		"duplicate": func(p *Partition) { put(t, p, produced(1, 0, 0, false, "a")) },
 		"large":     func(p *Partition) { putAwaited(t, p, records(strings.Repeat("b", 40<<10))) },
 		"relaxed": func(p *Partition) {
-			h.partition(p.log.Topic, func(c *Config) { c.FlushMessages = 100 })
+			h.partition(p.Topic, func(c *Config) { c.FlushMessages = 100 })
 			putAwaited(t, p, records("b"))
 		},
 	} {
@@ -207,7 +207,7 @@ func TestEventLoopsDoNotWaitForAFrozenVolume(t *testing.T) {
 	uptime.Add(int64(time.Second))
 	expect("acks=1", p, AppendOptions{NoWait: true}, ErrWouldBlock)
 	testutil.Eventually(t, func() error {
-		if !locallog.CommitIsSlow(&offsets.log) {
+		if !locallog.CommitIsSlow(&offsets.Log) {
 			return errors.New("the round has not begun")
 		}
 		return nil
@@ -263,10 +263,10 @@ func TestSyncOnAFullVolumeLeavesBufferedRecordsInTheJournal(t *testing.T) {
 	putAwaited(t, p, records("a"))
 	full.Store(true)
 	h.s.checkpoint()
-	if err := p.log.SyncAll(); !errors.Is(err, locallog.ErrNotInFiles) || p.Err() != nil || p.log.Progress.RecoveryPoint.Load() != 0 {
-		t.Errorf("%v; offline: %v; recovery point %d", err, p.Err(), p.log.Progress.RecoveryPoint.Load())
+	if err := p.SyncAll(); !errors.Is(err, locallog.ErrNotInFiles) || p.Err() != nil || p.Progress.RecoveryPoint.Load() != 0 {
+		t.Errorf("%v; offline: %v; recovery point %d", err, p.Err(), p.Progress.RecoveryPoint.Load())
 	}
-	if _, err := p.Append(records("refused"), AppendOptions{AwaitsCommit: true}); !errors.Is(err, syscall.ENOSPC) {
+	if _, err := p.AppendRecords(records("refused"), AppendOptions{AwaitsCommit: true}); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("an append got %v", err)
 	}
 	full.Store(false)

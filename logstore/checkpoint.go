@@ -63,18 +63,18 @@ func (s *Store) writeCheckpoints(d *logDir, starts map[*locallog.Log]int64) erro
 	s.mu.Unlock()
 	var here []*Partition
 	for _, p := range all {
-		if _, arriving := starts[&p.log]; p.logDir() != d && !arriving {
+		if _, arriving := starts[&p.Log]; p.logDir() != d && !arriving {
 			continue
 		}
 		here = append(here, p)
-		if point := p.log.Progress.RecoveryPoint.Load(); point > 0 {
-			points.Add(p.log.Topic, p.log.Partition, point)
+		if point := p.Progress.RecoveryPoint.Load(); point > 0 {
+			points.Add(p.Topic, p.ID, point)
 		}
-		if start := p.log.Progress.StartToRecord(max(p.log.Start(), starts[&p.log])); start > 0 {
-			logStarts.Add(p.log.Topic, p.log.Partition, start)
+		if start := p.Progress.StartToRecord(max(p.LogStartOffset(), starts[&p.Log])); start > 0 {
+			logStarts.Add(p.Topic, p.ID, start)
 		}
-		if to := p.log.Progress.CleanedTo.Load(); to >= 0 {
-			cleaned.Add(p.log.Topic, p.log.Partition, to)
+		if to := p.Progress.CleanedTo.Load(); to >= 0 {
+			cleaned.Add(p.Topic, p.ID, to)
 		}
 	}
 	if err := s.writeCheckpointFiles(d, &points, &logStarts, &cleaned, here); vfs.IsFull(err) {

@@ -35,7 +35,7 @@ func (j *jumping) options(o *Options) {
 func (j *jumping) pass(t *testing.T, h *harness, d time.Duration) {
 	j.upMs.Add(d.Milliseconds())
 	for _, p := range h.s.All() {
-		testutil.Await(t, "the commit has returned", func() bool { return !p.log.Stalled() })
+		testutil.Await(t, "the commit has returned", func() bool { return !p.Stalled() })
 	}
 }
 
@@ -75,7 +75,7 @@ func TestClockJumps(t *testing.T) {
 			j.clockMs.Add(-jumpMs)
 			add()
 			h.s.applyRetention()
-			if r, err := p.Append(produced(7, 0, sequence-1, false, "again"), AppendOptions{}); err != nil || !r.Duplicate {
+			if r, err := p.AppendRecords(produced(7, 0, sequence-1, false, "again"), AppendOptions{}); err != nil || !r.Duplicate {
 				t.Errorf("the newest batch sent again: %+v %v", r, err)
 			}
 			expect(t, p, want...)
@@ -89,7 +89,7 @@ func TestClockJumps(t *testing.T) {
 			}
 			j.clockMs.Add(jumpMs)
 			left := func() (n int) {
-				entries, err := m.List(p.log.Path())
+				entries, err := m.List(p.Path())
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -162,7 +162,7 @@ func TestClockJumpsDuringACompaction(t *testing.T) {
 func eachRecord(t *testing.T, p *Partition, f func(key, value string)) {
 	t.Helper()
 	for offset := p.LogStartOffset(); offset < p.LogEndOffset(); {
-		s, err := p.Read(offset, 1<<20, true, ReadUncommitted)
+		s, err := readAt(p, offset, 1<<20, true, ReadUncommitted)
 		if err != nil || s.Len == 0 {
 			t.Fatalf("read of %d: %d bytes, %v", offset, s.Len, err)
 		}
@@ -206,17 +206,17 @@ func TestStalledDiskWhateverTheClock(t *testing.T) {
 	put(t, p, records("0"))
 	h.s.committer.Wait() // a commit is timed until just after its records are visible
 	holding.Store(true)
-	if _, err := p.Append(stamped(jumpStartMs, "1"), AppendOptions{}); err != nil {
+	if _, err := p.AppendRecords(stamped(jumpStartMs, "1"), AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	<-began
 	j.clockMs.Add(tenYearsMs)
-	if _, err := p.Append(stamped(jumpStartMs, "2"), AppendOptions{}); err != nil || p.Stalled() {
+	if _, err := p.AppendRecords(stamped(jumpStartMs, "2"), AppendOptions{}); err != nil || p.Stalled() {
 		t.Errorf("the clock was set forward, and the disk counts as silent: %v", err)
 	}
 	j.clockMs.Add(-2 * tenYearsMs)
 	j.upMs.Add(limits.CommitStalledMs)
-	if _, err := p.Append(stamped(j.clockMs.Load(), "3"), AppendOptions{}); !errors.Is(err, ErrStalled) || !p.Stalled() {
+	if _, err := p.AppendRecords(stamped(j.clockMs.Load(), "3"), AppendOptions{}); !errors.Is(err, ErrStalled) || !p.Stalled() {
 		t.Errorf("the clock was set back, and the disk counts as well: %v", err)
 	}
 	close(hold)

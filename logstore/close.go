@@ -40,8 +40,8 @@ func (s *Store) Close(ctx context.Context) error {
 		s.stopWorkers()
 		s.giveBackAhead(true) // before the last sync of each file
 		for _, p := range all {
-			if p.log.End() > p.log.Durable() {
-				p.log.RequestCommit()
+			if p.LogEndOffset() > p.DurableOffset() {
+				p.RequestCommit()
 			}
 		}
 		s.committer.Close()
@@ -58,7 +58,7 @@ func (s *Store) Close(ctx context.Context) error {
 	}
 	errs = s.markStopped(ctx, ends, errs)
 	for _, p := range all {
-		p.log.Close()
+		p.Close()
 	}
 	s.segments.StopAhead() // nobody appends any more
 	s.janitor.Doomed.Release(math.MaxInt64)
@@ -90,10 +90,10 @@ func (s *Store) endJournals(ctx context.Context, all []*Partition) error {
 		whole[d] = true
 	}
 	for _, p := range all {
-		if p.log.Synced() < p.log.Durable() {
-			p.log.Sync()
+		if p.Synced() < p.DurableOffset() {
+			p.Sync()
 		}
-		if p.log.Synced() < p.log.Durable() {
+		if p.Synced() < p.DurableOffset() {
 			whole[p.logDir()] = false // it failed, and its records stand in the journal only
 		}
 	}
@@ -112,14 +112,14 @@ func (s *Store) finishAll(ctx context.Context, all []*Partition) (ends map[*logD
 	}
 	var mu sync.Mutex // guards ends and errs
 	finish := func(p *Partition) {
-		line, err := checkpointer.Finish(&p.log)
+		line, err := checkpointer.Finish(&p.Log)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
-			errs = append(errs, p.log.Wrap(err))
+			errs = append(errs, p.Wrap(err))
 			return
 		}
-		ends[p.logDir()].Add(p.log.Topic, p.log.Partition, line...)
+		ends[p.logDir()].Add(p.Topic, p.ID, line...)
 	}
 	workers := parallel.NewGroup(s.options.FlushWorkers)
 	for _, p := range all {

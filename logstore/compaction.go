@@ -5,7 +5,7 @@ import "kaas/internal/storage/compaction"
 func newCompactor(s *Store) *compaction.Compactor {
 	jobs := func(yield func(*compaction.Job) bool) {
 		for _, p := range s.All() {
-			if !yield(&p.compaction) {
+			if !yield(&p.Compaction) {
 				return
 			}
 		}

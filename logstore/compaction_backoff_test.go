@@ -20,7 +20,7 @@ func TestBusyLogEndsTheCleanersBackoff(t *testing.T) {
 		pair := fmt.Sprintf("key=%d %s", p.HighWatermark(), strings.Repeat("x", 400))
 		put(t, p, keyed(batch.None, h.s.nowMs(), pair))
 	}
-	isClean := func() bool { return p.log.Progress.CleanedTo.Load() == p.HighWatermark()-1 }
+	isClean := func() bool { return p.Progress.CleanedTo.Load() == p.HighWatermark()-1 }
 
 	roll()
 	roll()

@@ -36,17 +36,17 @@ func TestMaxCompactionLag(t *testing.T) {
 		c.SegmentBytes, c.MinCleanableDirtyRatio, c.MaxCompactionLagMs = 1<<20, 1, 60_000
 	})
 	due := func() bool {
-		plan, ok := h.s.compactor.Plan(&p.compaction)
+		plan, ok := h.s.compactor.Plan(&p.Compaction)
 		return ok && plan.Due
 	}
 	put(t, p, keyed(0, nowMs(), "a=1"))
 	put(t, p, keyed(0, nowMs(), "a=2"))
-	if len(p.log.Segments().All) != 1 || due() {
+	if len(p.Segments().All) != 1 || due() {
 		t.Fatal("it was to wait")
 	}
 	advance(61_000)
 	put(t, p, keyed(0, nowMs(), "b=1")) // an append rolls
-	if n := len(p.log.Segments().All); n != 2 || !due() {
+	if n := len(p.Segments().All); n != 2 || !due() {
 		t.Fatalf("%d segments, due %v", n, due())
 	}
 	if !cleanNow(t, p) || due() {
@@ -70,16 +70,16 @@ func TestDedupeBufferBoundsARound(t *testing.T) {
 		put(t, p, keyed(batch.Compression(n%5), h.s.nowMs(), fmt.Sprintf("k%d=%d %s", n%40, n, strings.Repeat("x", 60))))
 	}
 	put(t, p, keyed(0, h.s.nowMs(), "last="+strings.Repeat("x", 500)))
-	active := p.log.Segments().Active().BaseOffset
+	active := p.Segments().Active().BaseOffset
 	rounds := 0
-	for before := int64(0); p.log.Progress.CleanedTo.Load() < active; rounds++ {
-		if !cleanNow(t, p) || p.log.Progress.CleanedTo.Load() <= before {
-			t.Fatalf("no progress at %d of %d", p.log.Progress.CleanedTo.Load(), active)
+	for before := int64(0); p.Progress.CleanedTo.Load() < active; rounds++ {
+		if !cleanNow(t, p) || p.Progress.CleanedTo.Load() <= before {
+			t.Fatalf("no progress at %d of %d", p.Progress.CleanedTo.Load(), active)
 		}
-		if got := p.log.Progress.CleanedTo.Load() - before; got > slots {
+		if got := p.Progress.CleanedTo.Load() - before; got > slots {
 			t.Fatalf("a round of %d slots cleaned %d records with as many keys", slots, got)
 		}
-		before = p.log.Progress.CleanedTo.Load()
+		before = p.Progress.CleanedTo.Load()
 	}
 	if rounds < 120/slots {
 		t.Fatalf("%d rounds", rounds)
@@ -226,7 +226,7 @@ func TestReaderOverTenGenerations(t *testing.T) {
 		}
 		at := p.LogStartOffset()
 		for range 4 {
-			s, err := p.Read(at, 1000, true, ReadUncommitted)
+			s, err := readAt(p, at, 1000, true, ReadUncommitted)
 			if err != nil || s.Len == 0 {
 				t.Fatalf("read at %d: %d bytes, %v", at, s.Len, err)
 			}
@@ -237,14 +237,14 @@ func TestReaderOverTenGenerations(t *testing.T) {
 			at = v.LastOffset() + 1
 			held = append(held, pinned{s, slices.Clone(s.Mem)})
 		}
-		generations = append(generations, p.log.Segments())
+		generations = append(generations, p.Segments())
 		if !cleanNow(t, p) {
 			t.Fatal("nothing to clean")
 		}
 		h.s.applyRetention()
 		h.s.janitor.Doomed.Release(1 << 62)
 		h.s.segments.Bury()
-		if slices.Equal(p.log.Segments().All, generations[generation].All) {
+		if slices.Equal(p.Segments().All, generations[generation].All) {
 			t.Fatal("the list did not change")
 		}
 		for i, x := range held {
@@ -262,11 +262,11 @@ func TestReaderOverTenGenerations(t *testing.T) {
 	}
 	testutil.Eventually(t, func() error {
 		h.s.segments.Bury()
-		entries, err := vfs.OS.List(p.log.Path())
+		entries, err := vfs.OS.List(p.Path())
 		if err != nil {
 			return err
 		}
-		live, logs := len(p.log.Segments().All), 0
+		live, logs := len(p.Segments().All), 0
 		for _, e := range entries {
 			if strings.HasSuffix(e.Name, ".log") || strings.HasSuffix(e.Name, ".deleted") {
 				logs++

@@ -39,16 +39,16 @@ var errNothingToClean = errors.New("nothing to clean")
 func tryClean(t *testing.T, p *Partition) error {
 	t.Helper()
 	c := p.store.compactor
-	plan, ok := c.Plan(&p.compaction)
+	plan, ok := c.Plan(&p.Compaction)
 	if !ok || plan.CleanableBytes == 0 {
 		return errNothingToClean
 	}
-	ctx, taken := c.Begin(&p.compaction)
+	ctx, taken := c.Begin(&p.Compaction)
 	if !taken {
 		t.Fatal("a round runs already")
 	}
-	defer c.End(&p.compaction)
-	return c.Round(ctx, &p.compaction, plan)
+	defer c.End(&p.Compaction)
+	return c.Round(ctx, &p.Compaction, plan)
 }
 
 // byHand: no thread cleans, only cleanNow does.
@@ -91,7 +91,7 @@ func everything(t *testing.T, p *Partition, iso Isolation) []kept {
 	var out []kept
 	next := p.LogStartOffset()
 	for {
-		s, err := p.Read(next, 1<<20, true, iso)
+		s, err := readAt(p, next, 1<<20, true, iso)
 		if err != nil {
 			t.Fatalf("read at %d: %v", next, err)
 		}
@@ -139,7 +139,7 @@ func TestCompactionOfEveryCodec(t *testing.T) {
 	}
 	end, before := p.LogEndOffset(), p.SizeBytes()
 	all := everything(t, p, ReadUncommitted)
-	active := p.log.Segments().Active().BaseOffset
+	active := p.Segments().Active().BaseOffset
 	if !cleanNow(t, p) {
 		t.Fatal("nothing to clean")
 	}
@@ -179,7 +179,7 @@ func TestCompactionOfEveryCodec(t *testing.T) {
 		p = h.partition("c", compacted)
 		check()
 	}
-	found, ok, err := p.OffsetForTimestamp(context.Background(), now, ReadUncommitted)
+	found, ok, err := p.Reader().OffsetForTimestamp(context.Background(), now, ReadUncommitted)
 	if err != nil || !ok || found.Offset != want[0].offset {
 		t.Fatalf("lookup by time: %+v %v %v, want offset %d", found, ok, err, want[0].offset)
 	}
@@ -193,7 +193,7 @@ func TestUncleanable(t *testing.T) {
 	for n := range 30 {
 		put(t, p, keyed(0, h.s.nowMs(), fmt.Sprintf("k%d=%d %s", n%3, n, strings.Repeat("x", 300))))
 	}
-	name := p.log.Segments().All[1].Path(layout.LogSuffix)
+	name := p.Segments().All[1].Path(layout.LogSuffix)
 	f, err := h.s.fs.OpenFile(name, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -204,7 +204,7 @@ func TestUncleanable(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if p.Uncleanable() || h.s.compactor.CleanDirtiest() || !p.Uncleanable() || h.s.compactor.CleanDirtiest() {
+	if p.Compaction.Uncleanable() || h.s.compactor.CleanDirtiest() || !p.Compaction.Uncleanable() || h.s.compactor.CleanDirtiest() {
 		t.Error("a damaged log was compacted, or is not said to be uncleanable")
 	}
 	if logs := h.logs.String(); !strings.Contains(logs, "level=ERROR") || !strings.Contains(logs, name) {
@@ -397,7 +397,7 @@ func (m *cleanModel) endTxn() {
 		return
 	}
 	commit := m.rng.IntN(2) == 0
-	if _, err := m.p.Append(batch.EndTxnMarker(nil, int64(who), 0, commit, 1, m.ms), AppendOptions{Origin: OriginCoordinator}); err != nil {
+	if _, err := m.p.AppendRecords(batch.EndTxnMarker(nil, int64(who), 0, commit, 1, m.ms), AppendOptions{Origin: OriginCoordinator}); err != nil {
 		m.t.Fatal(err)
 	}
 	await(m.t, m.p, m.p.LogEndOffset())
@@ -430,7 +430,7 @@ func (m *cleanModel) lookup() {
 			break
 		}
 	}
-	got, ok, err := m.p.OffsetForTimestamp(context.Background(), stamp, ReadUncommitted)
+	got, ok, err := m.p.Reader().OffsetForTimestamp(context.Background(), stamp, ReadUncommitted)
 	if !ok {
 		got.Offset = -1
 	}
@@ -442,7 +442,7 @@ func (m *cleanModel) lookup() {
 		return
 	}
 	from := m.rng.IntN(len(all)) // a read from any offset begins with the first record that is there
-	s, err := m.p.Read(all[from].offset, 1, true, ReadUncommitted)
+	s, err := readAt(m.p, all[from].offset, 1, true, ReadUncommitted)
 	if err != nil || s.Len == 0 {
 		m.t.Fatalf("read at %d: %d bytes, %v", all[from].offset, s.Len, err)
 	}
@@ -474,7 +474,7 @@ func (m *cleanModel) check(when string) {
 	got := map[string]kept{}
 	next := m.p.LogStartOffset()
 	for next < end {
-		s, err := m.p.Read(next, 1<<20, true, ReadCommitted)
+		s, err := readAt(m.p, next, 1<<20, true, ReadCommitted)
 		if err != nil || s.Len == 0 {
 			m.t.Fatalf("%s: read at %d below %d: %d bytes, %v", when, next, end, s.Len, err)
 		}
@@ -511,7 +511,7 @@ func (m *cleanModel) check(when string) {
 		if w.last == nil {
 			continue
 		}
-		if r, err := m.p.Append(slices.Clone(w.last), AppendOptions{}); err != nil || !r.Duplicate || r.BaseOffset != w.lastAt {
+		if r, err := m.p.AppendRecords(slices.Clone(w.last), AppendOptions{}); err != nil || !r.Duplicate || r.BaseOffset != w.lastAt {
 			m.t.Errorf("%s: the last batch of producer %d at %d sent again: %+v %v", when, who, w.lastAt, r, err)
 		}
 	}
@@ -569,14 +569,14 @@ func TestCrashInCompaction(t *testing.T) {
 		}
 		id := int64(round)
 		r := put(t, p, transactional(id, "k0", "never"))
-		if _, err := p.Append(batch.EndTxnMarker(nil, id, 0, false, 1, now), AppendOptions{Origin: OriginCoordinator}); err != nil {
+		if _, err := p.AppendRecords(batch.EndTxnMarker(nil, id, 0, false, 1, now), AppendOptions{Origin: OriginCoordinator}); err != nil {
 			t.Fatal(err)
 		}
 		await(t, p, r.LastOffset+2)
 		put(t, p, keyed(0, now, fmt.Sprint("fill", round, "=", strings.Repeat("f", 450))))
 		want[fmt.Sprint("fill", round)] = strings.Repeat("f", 450)
 		end = p.LogEndOffset()
-		if err := checkpointer.WriteSeals(&p.log); err != nil {
+		if err := checkpointer.WriteSeals(&p.Log); err != nil {
 			t.Fatal(err)
 		}
 		armed.Store(true)
@@ -672,7 +672,7 @@ func TestReadersInsideSwaps(t *testing.T) {
 				}
 				next := int64(0)
 				for end := p.HighWatermark(); next < end; {
-					s, err := p.Read(next, 300, true, ReadUncommitted)
+					s, err := readAt(p, next, 300, true, ReadUncommitted)
 					if err != nil || s.Len == 0 {
 						t.Errorf("read at %d below %d: %d bytes, %v", next, end, s.Len, err)
 						return

@@ -56,7 +56,7 @@ func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 		}
 		h.s.checkpoint()
 		put(t, p, records("behind the checkpoint"))
-		file := layout.SegmentFile(p.log.Path(), 0, layout.LogSuffix)
+		file := layout.SegmentFile(p.Path(), 0, layout.LogSuffix)
 		h.kill()
 		const damaged = 3
 		whole := flipped(t, m, file, int(at[damaged])*8+tc.bit)
@@ -100,7 +100,7 @@ func TestBitFlipsInSealedSegments(t *testing.T) {
 		put(t, p, b)
 		want = append(want, batch.View(b).CRC(), batch.View(b).CRC())
 	}
-	file := layout.SegmentFile(p.log.Path(), p.log.Segments().All[1].BaseOffset, layout.LogSuffix)
+	file := layout.SegmentFile(p.Path(), p.Segments().All[1].BaseOffset, layout.LogSuffix)
 	h.restart() // the index files are there
 	whole := flipped(t, m, file, -1)
 	size, batchBytes := len(whole), batch.View(whole).SizeBytes()
@@ -151,7 +151,7 @@ func TestBitFlipsInSealedSegments(t *testing.T) {
 // fetched says what a fetch got; an error is what it must not get.
 func fetched(t *testing.T, p *Partition, offset int64, want uint32) (what string, err error) {
 	t.Helper()
-	s, err := p.Read(offset, 1<<20, true, ReadUncommitted)
+	s, err := readAt(p, offset, 1<<20, true, ReadUncommitted)
 	if errors.Is(err, ErrCorruptMessage) {
 		return "corrupt message", nil
 	}
@@ -189,8 +189,8 @@ func TestCleanerMeetsBitFlips(t *testing.T) {
 	for i := range 20 {
 		put(t, p, keyed(batch.Compression(i%5), int64(1000+i), fmt.Sprintf("k%d=v%d", i%4, i), "same=x"))
 	}
-	g := p.log.Segments().All[1]
-	file := layout.SegmentFile(p.log.Path(), g.BaseOffset, layout.LogSuffix)
+	g := p.Segments().All[1]
+	file := layout.SegmentFile(p.Path(), g.BaseOffset, layout.LogSuffix)
 	size := int(g.SizeBytes.Load())
 	for round := range 26 {
 		bit := rng.IntN(size * 8)
@@ -286,7 +286,7 @@ func TestLyingCountsAreHarmless(t *testing.T) {
 		check := func() {
 			t.Helper()
 			for offset, sent := range lies {
-				s, err := p.Read(offset, 1, true, ReadUncommitted)
+				s, err := readAt(p, offset, 1, true, ReadUncommitted)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -295,12 +295,12 @@ func TestLyingCountsAreHarmless(t *testing.T) {
 				}
 				s.Release()
 			}
-			if got, ok, err := p.OffsetForTimestamp(context.Background(), 2900, ReadUncommitted); err != nil || !ok || got.TimestampMs < 2900 {
+			if got, ok, err := p.Reader().OffsetForTimestamp(context.Background(), 2900, ReadUncommitted); err != nil || !ok || got.TimestampMs < 2900 {
 				t.Errorf("codec %d: %+v %v %v", codec, got, ok, err)
 			}
 		}
 		check()
-		if s, err := p.Read(0, 1, true, ReadUncommitted); err != nil || batch.View(content(t, &s)).RecordCount() != 2 {
+		if s, err := readAt(p, 0, 1, true, ReadUncommitted); err != nil || batch.View(content(t, &s)).RecordCount() != 2 {
 			t.Errorf("codec %d: b and d of the first batch should be left: %v", codec, err)
 		} else {
 			s.Release()
@@ -352,7 +352,7 @@ func TestUnreadableLogIsNoWrongIndex(t *testing.T) {
 	for i := range 30 {
 		put(t, p, records(fmt.Sprint(i)))
 	}
-	g := p.log.Segments().All[0]
+	g := p.Segments().All[0]
 	last := g.EndOffset.Load() - 1
 	want, err := g.Locate(last)
 	if err != nil || want == 0 {

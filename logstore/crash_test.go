@@ -146,7 +146,7 @@ func verifyClone(clone *vfs.Mem, acked, logStart int64, model *crashModel, dirs 
 	// it reserves the offsets from lost on. None of them was acknowledged, and no record follows them.
 	next, lost := p.LogStartOffset(), end
 	for next < end {
-		slice, err := p.Read(next, 1<<20, true, ReadUncommitted)
+		slice, err := readAt(p, next, 1<<20, true, ReadUncommitted)
 		if err != nil {
 			return err
 		}
@@ -188,11 +188,11 @@ func verifyClone(clone *vfs.Mem, acked, logStart int64, model *crashModel, dirs 
 	settled(p) // a move that the crash interrupted goes on
 	// The log goes on, and the last record, sent again, is known.
 	if lost > 0 {
-		if r, err := p.Append(produced(7, 0, int32(lost-1), false, fmt.Sprint(lost-1)), AppendOptions{}); lost > p.LogStartOffset() && (err != nil || !r.Duplicate || r.BaseOffset != lost-1) {
+		if r, err := p.AppendRecords(produced(7, 0, int32(lost-1), false, fmt.Sprint(lost-1)), AppendOptions{}); lost > p.LogStartOffset() && (err != nil || !r.Duplicate || r.BaseOffset != lost-1) {
 			return fmt.Errorf("the last record sent again: %+v %w", r, err)
 		}
 	}
-	if r, err := p.Append(produced(7, 0, int32(lost), false, "next"), AppendOptions{}); err != nil || r.BaseOffset != end {
+	if r, err := p.AppendRecords(produced(7, 0, int32(lost), false, "next"), AppendOptions{}); err != nil || r.BaseOffset != end {
 		return fmt.Errorf("the next record: %+v %w", r, err)
 	}
 	if err := awaitErr(p, end+1); err != nil {
@@ -218,7 +218,7 @@ func TestFailedWriteLeavesNothing(t *testing.T) {
 	p := h.partition("a", func(c *Config) { c.SegmentBytes = 300 })
 	for i := int32(0); i < 9; i++ {
 		failing.Store(true)
-		_, err := p.Append(produced(7, 0, i, false, "x"), AppendOptions{})
+		_, err := p.AppendRecords(produced(7, 0, i, false, "x"), AppendOptions{})
 		if !errors.Is(err, ErrStorage) || !errors.Is(err, unix.ENOSPC) {
 			t.Fatalf("full disk: %v", err)
 		}
@@ -226,7 +226,7 @@ func TestFailedWriteLeavesNothing(t *testing.T) {
 			t.Fatalf("end is %d after a failed append at %d", p.LogEndOffset(), i)
 		}
 		failing.Store(false)
-		r, err := p.Append(produced(7, 0, i, false, "x"), AppendOptions{})
+		r, err := p.AppendRecords(produced(7, 0, i, false, "x"), AppendOptions{})
 		if err != nil || r.Duplicate || r.BaseOffset != int64(i) {
 			t.Fatalf("the retry of %d: %+v %v", i, r, err)
 		}
@@ -256,17 +256,17 @@ func TestFailedSyncClosesThePartition(t *testing.T) {
 	bad, good := h.partition("bad"), h.partition("good")
 	put(t, bad, records("durable"))
 	failing.Store(true)
-	if _, err := bad.Append(records("lost"), AppendOptions{}); err != nil {
+	if _, err := bad.AppendRecords(records("lost"), AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := awaitErr(bad, 2); !errors.Is(err, ErrStorage) || !errors.Is(err, unix.EIO) {
 		t.Fatalf("the waiter heard %v", err)
 	}
 	failing.Store(false)
-	if _, err := bad.Append(records("more"), AppendOptions{}); !errors.Is(err, ErrStorage) {
+	if _, err := bad.AppendRecords(records("more"), AppendOptions{}); !errors.Is(err, ErrStorage) {
 		t.Fatalf("append after a failed sync: %v", err)
 	}
-	if _, err := bad.Read(0, 100, true, ReadUncommitted); !errors.Is(err, ErrStorage) {
+	if _, err := readAt(bad, 0, 100, true, ReadUncommitted); !errors.Is(err, ErrStorage) {
 		t.Fatalf("read after a failed sync: %v", err)
 	}
 	if bad.HighWatermark() != 1 {
@@ -303,21 +303,21 @@ func TestNothingIsVisibleBeforeItIsDurable(t *testing.T) {
 	h := start(t, func(o *Options) { o.Dirs, o.FS, o.Logger = []string{"/data"}, fsys, slog.New(slog.DiscardHandler) })
 	p := h.partition("a")
 	armed.Store(true)
-	if _, err := p.Append(produced(7, 0, 0, false, "x"), AppendOptions{}); err != nil {
+	if _, err := p.AppendRecords(produced(7, 0, 0, false, "x"), AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	<-reached
 	// Appends, reads and watermarks go on while the disk is away.
-	if r, err := p.Append(produced(7, 0, 0, false, "x"), AppendOptions{}); err != nil || !r.Duplicate {
+	if r, err := p.AppendRecords(produced(7, 0, 0, false, "x"), AppendOptions{}); err != nil || !r.Duplicate {
 		t.Fatalf("%+v %v", r, err)
 	}
-	if _, err := p.Append(produced(7, 0, 1, false, "y"), AppendOptions{}); err != nil {
+	if _, err := p.AppendRecords(produced(7, 0, 1, false, "y"), AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if p.HighWatermark() != 0 || p.LogEndOffset() != 2 {
 		t.Fatalf("high watermark %d, end %d", p.HighWatermark(), p.LogEndOffset())
 	}
-	if s, err := p.Read(0, 1000, true, ReadUncommitted); err != nil || s.Len != 0 {
+	if s, err := readAt(p, 0, 1000, true, ReadUncommitted); err != nil || s.Len != 0 {
 		t.Fatalf("a consumer sees %d bytes that a crash would take, %v", s.Len, err)
 	}
 	done := make(chan error, 1)

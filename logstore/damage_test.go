@@ -46,7 +46,7 @@ func TestRecordCountsThatDoNotFit(t *testing.T) {
 	}
 	refused := func(what string, b []byte) {
 		t.Helper()
-		if r, err := p.Append(b, AppendOptions{}); !errors.Is(err, ErrInvalidRecord) {
+		if r, err := p.AppendRecords(b, AppendOptions{}); !errors.Is(err, ErrInvalidRecord) {
 			t.Errorf("%s: %+v %v", what, r, err)
 		}
 		if p.LogEndOffset() != 0 {
@@ -92,7 +92,7 @@ func TestRecordCountsThatDoNotFit(t *testing.T) {
 // putUnvalidated stores a batch as it is, like a release of kaas that did not look into records.
 func putUnvalidated(t testing.TB, p *Partition, b []byte) AppendResult {
 	t.Helper()
-	r, err := p.Append(b, AppendOptions{Validated: true})
+	r, err := p.AppendRecords(b, AppendOptions{Validated: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func TestGarbageDoesNotFailLookups(t *testing.T) {
 	putUnvalidated(t, p, garbage(0, 9000))
 	ctx := context.Background()
 	for _, tc := range []struct{ ms, offset int64 }{{900, 0}, {1001, want}, {1600, last}, {2001, -1}, {9000, -1}} {
-		got, ok, err := p.OffsetForTimestamp(ctx, tc.ms, ReadUncommitted)
+		got, ok, err := p.Reader().OffsetForTimestamp(ctx, tc.ms, ReadUncommitted)
 		if !ok {
 			got.Offset = -1
 		}
@@ -133,7 +133,7 @@ func TestGarbageDoesNotFailLookups(t *testing.T) {
 			t.Errorf("lookup of %d: offset %d, want %d, %v", tc.ms, got.Offset, tc.offset, err)
 		}
 	}
-	if got, ok, err := p.MaxTimestamp(ctx, ReadUncommitted); err != nil || !ok || got.Offset != last || got.TimestampMs != 1800 {
+	if got, ok, err := p.Reader().MaxTimestamp(ctx, ReadUncommitted); err != nil || !ok || got.Offset != last || got.TimestampMs != 1800 {
 		t.Errorf("largest timestamp: %+v %v %v, want that of offset %d", got, ok, err, last)
 	}
 	if h.s.counters.UndecodableBatches.Load() == 0 {
@@ -149,7 +149,7 @@ func TestHeaderThatLiesAboutTime(t *testing.T) {
 	lie := stamped(1000, "b")
 	binary.BigEndian.PutUint64(lie[35:], 9000)
 	putUnvalidated(t, p, fixCRC(lie))
-	if got, ok, err := p.MaxTimestamp(context.Background(), ReadUncommitted); err != nil || !ok || got.Offset != want || got.TimestampMs != 5000 {
+	if got, ok, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted); err != nil || !ok || got.Offset != want || got.TimestampMs != 5000 {
 		t.Errorf("%+v %v %v", got, ok, err)
 	}
 }
@@ -204,7 +204,7 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 		h := start(t)
 		put(t, h.partition("t"), records("x"))
 		put(t, h.partition("other"), records("y"))
-		dir := h.partition("t").log.Path()
+		dir := h.partition("t").Path()
 		h.stop()
 		if err := vfs.WriteFileAtomic(h.s0(), filepath.Join(dir, checkpoint.MetadataName), dir, []byte(content)); err != nil {
 			t.Fatal(err)
@@ -216,7 +216,7 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 			t.Errorf("%s: the file says %v, %v", name, id, err)
 		}
 		h.crash()
-		if p := h.s.Get("t", 0); p == nil || p.TopicID() != topicID {
+		if p := h.s.Get("t", 0); p == nil || p.TopicID != topicID {
 			t.Errorf("%s: after another start", name)
 		}
 	}
@@ -255,7 +255,7 @@ func TestTxnIndexLostOnAFullDisk(t *testing.T) {
 			}
 		}
 		want := fmt.Sprint(abortedOf(t, p, 0, 100))
-		file := layout.SegmentFile(p.log.Path(), 0, layout.TxnIndexSuffix)
+		file := layout.SegmentFile(p.Path(), 0, layout.TxnIndexSuffix)
 		h.kill()
 		if err := damage(file); err != nil {
 			t.Fatal(err)
@@ -304,17 +304,17 @@ func TestReadBeyondTheDurableEnd(t *testing.T) {
 	p := h.partition("t")
 	big := strings.Repeat("x", 20_000)
 	put(t, p, records(big))
-	s, err := p.Read(0, 1<<20, true, ReadLogEnd)
+	s, err := readAt(p, 0, 1<<20, true, ReadLogEnd)
 	if err != nil || s.Mem == nil {
 		t.Fatalf("durable bytes are mapped: %v", err)
 	}
 	defer s.Release()
 	failing.Store(true)
-	lost, err := p.Append(records(big), AppendOptions{})
+	lost, err := p.AppendRecords(records(big), AppendOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	tail, err := p.Read(1, 1<<20, true, ReadLogEnd)
+	tail, err := readAt(p, 1, 1<<20, true, ReadLogEnd)
 	if err != nil || tail.Len < len(big) || tail.Mem != nil {
 		t.Fatalf("%d bytes, mapped %v, %v", tail.Len, tail.Mem != nil, err)
 	}
@@ -324,7 +324,7 @@ func TestReadBeyondTheDurableEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	failing.Store(false)
-	for r, err := p.Append(records("again"), AppendOptions{}); ; r, err = p.Append(records("again"), AppendOptions{}) {
+	for r, err := p.AppendRecords(records("again"), AppendOptions{}); ; r, err = p.AppendRecords(records("again"), AppendOptions{}) {
 		if err == nil && r.BaseOffset == 1 && awaitAppend(p, r) == nil {
 			break
 		}
@@ -357,10 +357,10 @@ func TestSnapshotsOfEarlierStopsGo(t *testing.T) {
 	h.restart()
 	p = h.partition("t", small)
 	bases := map[int64]bool{}
-	for _, g := range p.log.Segments().All {
+	for _, g := range p.Segments().All {
 		bases[g.BaseOffset] = true
 	}
-	entries, err := h.s0().List(p.log.Path())
+	entries, err := h.s0().List(p.Path())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -373,7 +373,7 @@ func TestSnapshotsOfEarlierStopsGo(t *testing.T) {
 	if !slices.Equal(strays, []int64{14}) {
 		t.Fatalf("snapshots that belong to no segment: %v, segments %v", strays, bases)
 	}
-	if r, err := p.Append(produced(7, 0, 13, false, "13"), AppendOptions{}); err != nil || !r.Duplicate {
+	if r, err := p.AppendRecords(produced(7, 0, 13, false, "13"), AppendOptions{}); err != nil || !r.Duplicate {
 		t.Fatalf("%+v %v", r, err)
 	}
 }
@@ -388,7 +388,7 @@ func TestTimestampsOfCutRecordsAreForgotten(t *testing.T) {
 	h.s.checkpoint()
 	put(t, p, stamped(9000, "c"))
 	put(t, p, stamped(9500, "d"))
-	file := layout.SegmentFile(p.log.Path(), 0, layout.LogSuffix)
+	file := layout.SegmentFile(p.Path(), 0, layout.LogSuffix)
 	h.kill()
 	st, err := h.s0().Stat(file)
 	if err != nil {
@@ -404,16 +404,16 @@ func TestTimestampsOfCutRecordsAreForgotten(t *testing.T) {
 	for _, again := range []func(){h.open, h.restart, h.crash} {
 		again()
 		p = h.partition("t")
-		got, ok, err := p.MaxTimestamp(context.Background(), ReadUncommitted)
+		got, ok, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted)
 		if err != nil || !ok || got.Offset != 0 || got.TimestampMs != 3000 {
 			t.Fatalf("%+v %v %v", got, ok, err)
 		}
-		if got, ok, err := p.OffsetForTimestamp(context.Background(), 3001, ReadUncommitted); err != nil || ok {
+		if got, ok, err := p.Reader().OffsetForTimestamp(context.Background(), 3001, ReadUncommitted); err != nil || ok {
 			t.Fatalf("%+v %v", got, err)
 		}
 	}
 	put(t, p, stamped(4000, "e"))
-	if got, _, err := p.MaxTimestamp(context.Background(), ReadUncommitted); err != nil || got.Offset != 2 {
+	if got, _, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted); err != nil || got.Offset != 2 {
 		t.Fatalf("%+v %v", got, err)
 	}
 }
@@ -484,7 +484,7 @@ func TestMoveGoesOnAfterARestart(t *testing.T) {
 		want = append(want, fmt.Sprint(i))
 		put(t, p, records(fmt.Sprint(i)))
 	}
-	to := map[string]string{"/a": "/b", "/b": "/a"}[p.Dir()]
+	to := map[string]string{"/a": "/b", "/b": "/a"}[p.Dir().Path]
 	if err := h.s.MoveTo("t", 0, to); err != nil {
 		t.Fatal(err)
 	}
@@ -496,8 +496,8 @@ func TestMoveGoesOnAfterARestart(t *testing.T) {
 	for name, again := range map[string]func(){"stop": h.restart, "kill": h.crash} {
 		again()
 		p = h.partition("t")
-		if dir, _, _ := p.Future(); dir != to || p.Dir() == to {
-			t.Fatalf("after a %s it lies in %s and is moved to %q", name, p.Dir(), dir)
+		if dir, _, _ := p.Future(); dir != to || p.Dir().Path == to {
+			t.Fatalf("after a %s it lies in %s and is moved to %q", name, p.Dir().Path, dir)
 		}
 		for futureDirs(t, m, dirs...) == 0 {
 			if dir, _, _ := p.Future(); dir == "" {
@@ -507,8 +507,8 @@ func TestMoveGoesOnAfterARestart(t *testing.T) {
 	}
 	h.s.SetMoveMaxBytesPerSecond(0)
 	settled(p)
-	if p.Dir() != to {
-		t.Fatalf("it lies in %s", p.Dir())
+	if p.Dir().Path != to {
+		t.Fatalf("it lies in %s", p.Dir().Path)
 	}
 	expect(t, p, want...)
 	h.crash()
@@ -528,7 +528,7 @@ func TestCleanerConfigChangesWhileItRuns(t *testing.T) {
 		put(t, p, keyed(batch.Zstd, h.s.nowMs(), fmt.Sprintf("k%d=%d %s", n%3, n, strings.Repeat("x", 300))))
 	}
 	inRound := func() bool {
-		_, inRound := h.s.compactor.Status(&p.compaction)
+		_, inRound := h.s.compactor.Status(&p.Compaction)
 		return inRound
 	}
 	for !inRound() {
@@ -539,7 +539,7 @@ func TestCleanerConfigChangesWhileItRuns(t *testing.T) {
 		put(t, clock, records("tick"))
 	}
 	threads := func() int {
-		threads, _ := h.s.compactor.Status(&p.compaction)
+		threads, _ := h.s.compactor.Status(&p.Compaction)
 		return threads
 	}
 	if n := threads(); n != 3 {
@@ -560,9 +560,9 @@ func TestSegmentsOfTermsAreForeign(t *testing.T) {
 	h := start(t)
 	p := h.partition("t")
 	put(t, p, records("0", "1"))
-	name := filepath.Join(p.log.Path(), "00000000000000000000.3.log")
+	name := filepath.Join(p.Path(), "00000000000000000000.3.log")
 	h.kill()
-	if err := vfs.WriteFileAtomic(h.s0(), name, p.log.Path(), records("deposed")); err != nil {
+	if err := vfs.WriteFileAtomic(h.s0(), name, p.Path(), records("deposed")); err != nil {
 		t.Fatal(err)
 	}
 	h.open()
@@ -586,7 +586,7 @@ func TestSilentProducersAreForgotten(t *testing.T) {
 	advance(6000)
 	h.s.applyRetention()
 	known := map[int64]bool{}
-	for _, producer := range p.Producers() {
+	for _, producer := range p.Producers().List() {
 		known[producer.ID] = true
 	}
 	if known[1] || !known[2] || !known[3] {
@@ -595,7 +595,7 @@ func TestSilentProducersAreForgotten(t *testing.T) {
 	if p.LastStableOffset() != 1 {
 		t.Errorf("stable offset %d", p.LastStableOffset())
 	}
-	if r, err := p.Append(produced(1, 0, 0, false, "again"), AppendOptions{}); err != nil || r.Duplicate {
+	if r, err := p.AppendRecords(produced(1, 0, 0, false, "again"), AppendOptions{}); err != nil || r.Duplicate {
 		t.Errorf("a forgotten producer begins anew: %+v %v", r, err)
 	}
 }
@@ -644,15 +644,15 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 	dense := func(c *Config) { c.SegmentBytes, c.IndexIntervalBytes = 150_000, 0 }
 	p := h.partition("t", dense)
 	for i := range 2500 { // the index of the first segment has more than a page of entries
-		if _, err := p.Append(records(fmt.Sprint(i)), AppendOptions{}); err != nil {
+		if _, err := p.AppendRecords(records(fmt.Sprint(i)), AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	await(t, p, 2500)
-	if err := checkpointer.WriteSeals(&p.log); err != nil {
+	if err := checkpointer.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
-	g := p.log.Segments().All[0]
+	g := p.Segments().All[0]
 	if !g.Acquire() {
 		t.Fatal("the segment is gone")
 	}
@@ -661,10 +661,10 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 	if err != nil || g.Writable() != nil || g.IndexBytes() < 2*4096 {
 		t.Fatalf("not mapped: %v", err)
 	}
-	p.SetConfig(func() Config { c := p.Config(); c.IndexIntervalBytes = 100_000; return c }())
-	p.log.Progress.RecoveryPoint.Store(0) // all of it is scanned, and indexed sparsely
+	p.SetConfig(func() Config { c := *p.Config(); c.IndexIntervalBytes = 100_000; return c }())
+	p.Progress.RecoveryPoint.Store(0) // all of it is scanned, and indexed sparsely
 	failing.Store(true)
-	lost, err := p.Append(records("lost"), AppendOptions{})
+	lost, err := p.AppendRecords(records("lost"), AppendOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -672,7 +672,7 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	failing.Store(false)
-	for r, err := p.Append(records("again"), AppendOptions{}); ; r, err = p.Append(records("again"), AppendOptions{}) {
+	for r, err := p.AppendRecords(records("again"), AppendOptions{}); ; r, err = p.AppendRecords(records("again"), AppendOptions{}) {
 		if err == nil && awaitAppend(p, r) == nil {
 			break
 		}
@@ -680,7 +680,7 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := checkpointer.WriteSeals(&p.log); err != nil {
+	if err := checkpointer.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	if st, err := fsys.Stat(g.Path(layout.IndexSuffix)); err != nil || st.SizeBytes > 100 {

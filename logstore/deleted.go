@@ -23,7 +23,7 @@ var errDirectoryRemains = errors.New("its directory has not been removed")
 // FinishDeletions returns nil if nothing can come back of the deleted partitions of a topic id.
 func (s *Store) FinishDeletions(topicID [16]byte) error {
 	defer contain.Fatal()
-	return s.finishDeletions(func(p *Partition) bool { return p.log.TopicID == topicID })
+	return s.finishDeletions(func(p *Partition) bool { return p.TopicID == topicID })
 }
 
 func (s *Store) finishDeletions(wanted func(*Partition) bool) error {
@@ -33,7 +33,7 @@ func (s *Store) finishDeletions(wanted func(*Partition) bool) error {
 			continue
 		}
 		if step == renameDirectory {
-			return p.log.Wrap(errDirectoryRemains)
+			return p.Wrap(errDirectoryRemains)
 		}
 		if err := s.finishDeletion(p); err != nil {
 			return err
@@ -46,7 +46,7 @@ func (s *Store) finishDeletions(wanted func(*Partition) bool) error {
 func (s *Store) finishDeletion(p *Partition) error {
 	s.deleting.Store(p, cancelJournal)
 	if err := p.leaveJournal(); err != nil {
-		return p.log.Wrap(err)
+		return p.Wrap(err)
 	}
 	s.deleting.Delete(p)
 	return nil

@@ -22,7 +22,7 @@ func TestGapOutlastsItsFile(t *testing.T) {
 				putBehindGap(t, h.partition("t"), records("behind"))
 			}
 			h.noteGap(h.partition("t"))
-			name := filepath.Join(h.partition("t").log.Path(), recovery.GapsName)
+			name := filepath.Join(h.partition("t").Path(), recovery.GapsName)
 			h.stop()
 			succeed(t, os.Remove(name))
 			h.open()

@@ -21,7 +21,7 @@ func TestDeletedRecordsStayOutOfAPartitionWithTheSameID(t *testing.T) {
 		write := func(count int64, value string) *Partition {
 			p := h.partition("t", func(*Config) {})
 			for range count {
-				_, err := p.Append(records(value), AppendOptions{})
+				_, err := p.AppendRecords(records(value), AppendOptions{})
 				testutil.Must(t, errors.Join(err, awaitErr(p, p.LogEndOffset())))
 			}
 			return p

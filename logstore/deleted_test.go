@@ -51,8 +51,8 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 		acked++
 	}
 	one()
-	p.log.Sync() // the directory: from now on the journal is enough
-	for one(); p.log.Synced() == int64(acked); one() {
+	p.Sync() // the directory: from now on the journal is enough
+	for one(); p.Synced() == int64(acked); one() {
 		if acked == 1000 {
 			t.Fatal("the journal is not used")
 		}
@@ -60,7 +60,7 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 	deleted := acked
 	h.partition("t", func(c *Config) { config(c); c.RetentionBytes = 0 })
 	retention := make(chan error, 1)
-	go func() { retention <- trim.Apply(&p.log, h.s.nowMs(), false) }()
+	go func() { retention <- trim.Apply(&p.Log, h.s.nowMs(), false) }()
 	<-atRename
 	testutil.Eventually(t, func() error { // the janitor may rename the roll's snapshot before this
 		if p.LogStartOffset() != int64(deleted) {
@@ -124,8 +124,8 @@ func TestDamageBelowTheLogStart(t *testing.T) {
 				}
 			}
 			back := map[string][]byte{}
-			damaged := p.log.Segments().All[1].Path(layout.LogSuffix)
-			for _, g := range p.log.Segments().All[:2] {
+			damaged := p.Segments().All[1].Path(layout.LogSuffix)
+			for _, g := range p.Segments().All[:2] {
 				for _, suffix := range []string{layout.LogSuffix, layout.IndexSuffix, layout.TimeIndexSuffix} {
 					if b, err := os.ReadFile(g.Path(suffix)); err == nil && (x.indexes || suffix == layout.LogSuffix) {
 						back[g.Path(suffix)] = b
@@ -185,7 +185,7 @@ func TestDamageBelowAWrongLogStart(t *testing.T) {
 		put(t, p, records(fmt.Sprint(i)))
 	}
 	h.s.checkpoint()
-	damaged, dir := p.log.Segments().All[1].Path(layout.LogSuffix), p.log.Path()
+	damaged, dir := p.Segments().All[1].Path(layout.LogSuffix), p.Path()
 	h.kill()
 	var wrong checkpoint.Offsets
 	wrong.Add("t", 0, 100)

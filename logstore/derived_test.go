@@ -58,7 +58,7 @@ func derivedConfig(c *Config) {
 func (d *derived) put(b []byte, epoch int32) AppendResult {
 	d.t.Helper()
 	p := d.partition()
-	r, err := p.Append(b, AppendOptions{LeaderEpoch: epoch})
+	r, err := p.AppendRecords(b, AppendOptions{LeaderEpoch: epoch})
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func (d *derived) fill(from, to int, epoch int32) {
 			for _, id := range []int64{200, 202, 201} {
 				p := d.partition()
 				marker := batch.EndTxnMarker(nil, id, 0, id == 201, 1, ms)
-				r, err := p.Append(marker, AppendOptions{Origin: OriginCoordinator, LeaderEpoch: epoch})
+				r, err := p.AppendRecords(marker, AppendOptions{Origin: OriginCoordinator, LeaderEpoch: epoch})
 				if err != nil {
 					d.t.Fatal(err)
 				}
@@ -95,9 +95,9 @@ func (d *derived) fill(from, to int, epoch int32) {
 // state is everything that a client can ask about the log, as text.
 func state(t testing.TB, p *Partition) (string, error) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "start %d high %d stable %d end %d epoch %d id %x\n", p.LogStartOffset(), p.HighWatermark(), p.LastStableOffset(), p.LogEndOffset(), p.LeaderEpoch(), p.TopicID())
+	fmt.Fprintf(&b, "start %d high %d stable %d end %d epoch %d id %x\n", p.LogStartOffset(), p.HighWatermark(), p.LastStableOffset(), p.LogEndOffset(), p.LeaderEpoch(), p.TopicID)
 	for offset := p.LogStartOffset(); offset < p.LogEndOffset(); offset++ {
-		s, err := p.Read(offset, 1, true, ReadUncommitted)
+		s, err := readAt(p, offset, 1, true, ReadUncommitted)
 		if err != nil {
 			return "", err
 		}
@@ -113,20 +113,20 @@ func state(t testing.TB, p *Partition) (string, error) {
 			return "", fmt.Errorf("fetch of %d: %w", offset, err)
 		}
 		fmt.Fprintf(&b, "at %d: %d-%d crc %x\n", offset, v.BaseOffset(), v.LastOffset(), binary.BigEndian.Uint32(v[17:]))
-		aborted, err := p.AbortedTransactions(offset, v.LastOffset()+1, nil)
+		aborted, err := p.Reader().Aborted(nil, offset, v.LastOffset()+1, nil)
 		if err != nil {
 			return "", err
 		}
 		fmt.Fprintf(&b, "aborted %v\n", aborted)
 	}
 	for ms := int64(990); ms < 1250; ms += 5 {
-		found, ok, err := p.OffsetForTimestamp(context.Background(), ms, ReadUncommitted)
+		found, ok, err := p.Reader().OffsetForTimestamp(context.Background(), ms, ReadUncommitted)
 		if err != nil {
 			return "", err
 		}
 		fmt.Fprintf(&b, "time %d: %+v %v\n", ms, found, ok)
 	}
-	newest, ok, err := p.MaxTimestamp(context.Background(), ReadUncommitted)
+	newest, ok, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted)
 	fmt.Fprintf(&b, "newest %+v %v\n", newest, ok)
 	for epoch := range int32(10) {
 		e, end := p.EndOffsetForEpoch(epoch)
@@ -139,7 +139,7 @@ func state(t testing.TB, p *Partition) (string, error) {
 func retries(p *Partition) (string, error) {
 	var b strings.Builder
 	try := func(what string, records []byte) {
-		r, err := p.Append(records, AppendOptions{LeaderEpoch: p.LeaderEpoch()})
+		r, err := p.AppendRecords(records, AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 		fmt.Fprintf(&b, "%s: base %d duplicate %v, %v\n", what, r.BaseOffset, r.Duplicate, err)
 	}
 	try("newest batch again", produced(100, 0, 28, false, "a14", "b14"))

@@ -36,8 +36,8 @@ func TestLargeBatchesAreWrittenOnce(t *testing.T) {
 	}
 	journal, logs, size := written.journal.Load(), written.logs.Load(), p.SizeBytes()
 	for range 20 {
-		if put(t, p, records(value)); p.log.Synced() != p.LogEndOffset() {
-			t.Fatalf("%d records are acknowledged, and the files have %d", p.LogEndOffset(), p.log.Synced())
+		if put(t, p, records(value)); p.Synced() != p.LogEndOffset() {
+			t.Fatalf("%d records are acknowledged, and the files have %d", p.LogEndOffset(), p.Synced())
 		}
 	}
 	journal, logs, size = written.journal.Load()-journal, written.logs.Load()-logs, p.SizeBytes()-size
@@ -47,7 +47,7 @@ func TestLargeBatchesAreWrittenOnce(t *testing.T) {
 	for range 10 {
 		put(t, p, records("small"))
 	}
-	if p.log.Synced() == p.LogEndOffset() {
+	if p.Synced() == p.LogEndOffset() {
 		t.Error("small batches did not return to the journal")
 	}
 }
@@ -67,10 +67,10 @@ func TestVolumeDecidesBetweenJournalAndFiles(t *testing.T) {
 		for range 10 { // the batches are too small for the rule that holds on any volume
 			put(t, p, records(strings.Repeat("v", 40_000)))
 		}
-		if journaled := p.log.Synced() < p.LogEndOffset(); journaled != wantJournal {
+		if journaled := p.Synced() < p.LogEndOffset(); journaled != wantJournal {
 			t.Errorf("%v for each byte: journaled is %t; %+v", perByte, journaled, h.s.VolumeLoads())
 		}
-		if put(t, small, records("second")); small.log.Synced() == small.LogEndOffset() {
+		if put(t, small, records("second")); small.Synced() == small.LogEndOffset() {
 			t.Error("a small commit did not use the journal")
 		}
 		got, want := h.s.VolumeLoads()[0].BytesPerSecond, 1e9/float64(perByte)
@@ -87,7 +87,7 @@ func exploreSwitch(t *testing.T, x *explorer) {
 	n.segmentBytes = 4 << 20
 	n.open()
 	n.produce(3)
-	journaled := func() bool { return n.p.log.Synced() < n.p.LogEndOffset() }
+	journaled := func() bool { return n.p.Synced() < n.p.LogEndOffset() }
 	if !journaled() {
 		t.Fatal("the first commits did not use the journal")
 	}

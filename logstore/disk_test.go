@@ -53,15 +53,15 @@ func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 		}
 		p := h.partition("bad", policy)
 		put(t, p, produced(7, 0, 0, false, "one"))
-		p.log.RequestCommit()
+		p.RequestCommit()
 		h.s.committer.Wait()
 		failing.Store(true)
 		for i, value := range []string{"two", "three"} { // "three" stands in a new segment
-			if _, err := p.Append(produced(7, 0, int32(i+1), false, value), AppendOptions{}); err != nil && !errors.Is(err, ErrStorage) {
+			if _, err := p.AppendRecords(produced(7, 0, int32(i+1), false, value), AppendOptions{}); err != nil && !errors.Is(err, ErrStorage) {
 				t.Fatal(err)
 			}
 		}
-		p.log.RequestCommit()
+		p.RequestCommit()
 		for range 3 {
 			<-tried
 		}
@@ -91,7 +91,7 @@ func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 			}
 			want = append(want, value)
 		}
-		p.log.RequestCommit()
+		p.RequestCommit()
 		h.s.committer.Wait()
 		clone, err := m.Clone(nil)
 		if err != nil {
@@ -157,7 +157,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	refused := func(end int) {
 		t.Helper()
-		if _, err := p.Append(produced(7, 0, int32(end), false, "no"), AppendOptions{}); !errors.Is(err, ErrStorage) || !errors.Is(err, unix.ENOSPC) {
+		if _, err := p.AppendRecords(produced(7, 0, int32(end), false, "no"), AppendOptions{}); !errors.Is(err, ErrStorage) || !errors.Is(err, unix.ENOSPC) {
 			t.Fatalf("append on a full disk: %v", err)
 		}
 		if p.LogEndOffset() != int64(end) || p.Err() != nil {
@@ -173,7 +173,7 @@ func TestFullDisk(t *testing.T) {
 	if err := h.s.Delete("gone", 0); err != nil {
 		t.Fatalf("deletion on a full disk: %v", err)
 	}
-	c := p.Config()
+	c := *p.Config()
 	c.RetentionBytes = 400
 	p.SetConfig(c)
 	h.s.applyRetention()
@@ -234,17 +234,17 @@ func TestStalledDiskStopsAllThatWaitForIt(t *testing.T) {
 	h.s.committer.Wait() // a commit is timed until just after its records are visible
 	armed.Store(true)
 	for _, p := range []*Partition{first, queued} {
-		if _, err := p.Append(records("b"), AppendOptions{}); err != nil {
+		if _, err := p.AppendRecords(records("b"), AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	laterMs.Store(31_000)
 	for _, p := range []*Partition{first, queued} {
-		if _, err := p.Append(records("c"), AppendOptions{}); !errors.Is(err, ErrStalled) {
-			t.Fatalf("%s: %v", p.log.Topic, err)
+		if _, err := p.AppendRecords(records("c"), AppendOptions{}); !errors.Is(err, ErrStalled) {
+			t.Fatalf("%s: %v", p.Topic, err)
 		}
 		if got := values(t, p, 0, ReadUncommitted); !slices.Equal(got, []string{"a"}) {
-			t.Fatalf("%s: %v", p.log.Topic, got)
+			t.Fatalf("%s: %v", p.Topic, got)
 		}
 	}
 	if got := h.s.Stalled(); len(got) != 2 {
@@ -257,7 +257,7 @@ func TestStalledDiskStopsAllThatWaitForIt(t *testing.T) {
 		await(t, p, 2)
 		put(t, p, records("d"))
 		if got := values(t, p, 0, ReadUncommitted); !slices.Equal(got, []string{"a", "b", "d"}) {
-			t.Fatalf("%s: %v", p.log.Topic, got)
+			t.Fatalf("%s: %v", p.Topic, got)
 		}
 	}
 	if len(h.s.Stalled()) != 0 {

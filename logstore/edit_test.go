@@ -20,7 +20,7 @@ func TestEditsKeepTheSizeRight(t *testing.T) {
 	p := h.partition("c", compacted, rollEachBatch)
 	check := func(step string, segments int) {
 		t.Helper()
-		all := p.log.Segments().All
+		all := p.Segments().All
 		if got, want := p.SizeBytes(), locallog.SizeOf(all); got != want || len(all) != segments {
 			t.Fatalf("after %s: %d segments with %d bytes count as %d; want %d segments",
 				step, len(all), want, got, segments)
@@ -37,7 +37,7 @@ func TestEditsKeepTheSizeRight(t *testing.T) {
 	p = h.partition("c", compacted)
 	succeed(t, tryClean(t, p))
 	check("a compaction", 2)
-	p.log.Fail(syscall.EIO)
+	p.Fail(syscall.EIO)
 	testutil.Eventually(t, p.Err)
 	check("a recovery", 2)
 	succeed(t, h.s.Delete("c", 0))
@@ -51,24 +51,24 @@ func TestEditOfAFailedLogChangesNothing(t *testing.T) {
 	p := h.partition("t")
 	put(t, p, records("a"))
 	succeed(t, roll(p, h.s.nowMs()))
-	succeed(t, checkpointer.WriteSeals(&p.log))
-	before := p.log.Segments()
-	edit, err := p.log.BeginEdit()
+	succeed(t, checkpointer.WriteSeals(&p.Log))
+	before := p.Segments()
+	edit, err := p.BeginEdit()
 	succeed(t, err)
 	succeed(t, edit.CanReplace(before.All[:1]))
 
-	p.log.Fail(syscall.EIO)
+	p.Fail(syscall.EIO)
 	_, dropErr := edit.DropPrefix(1)
 	_, lockErr := edit.LockAppends()
 	replaceErr := edit.Replace(before.All[:1], before.All[0])
 	edit.End()
-	_, beginErr := p.log.BeginEdit()
+	_, beginErr := p.BeginEdit()
 	for i, err := range []error{dropErr, lockErr, replaceErr, beginErr} {
 		if !errors.Is(err, syscall.EIO) {
 			t.Errorf("call %d: %v", i, err)
 		}
 	}
-	if p.log.Segments() != before {
+	if p.Segments() != before {
 		t.Error("the list has changed")
 	}
 	succeed(t, p.recoverInPlace()) // a refusal has left no lock taken

@@ -41,7 +41,7 @@ func (s *Store) logs() []*locallog.Log {
 	all := s.All()
 	logs := make([]*locallog.Log, len(all))
 	for i, p := range all {
-		logs[i] = &p.log
+		logs[i] = &p.Log
 	}
 	return logs
 }

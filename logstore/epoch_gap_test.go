@@ -16,7 +16,7 @@ func expectEndsBehindGaps(t *testing.T, p *Partition, ends map[int32]int64) {
 	t.Helper()
 	for epoch, want := range ends {
 		_, end := p.EndOffsetForEpoch(epoch)
-		if got, err := p.EndOfCopiedGap(end, false); got != want || err != nil {
+		if got, err := p.Mirrored().EndOfGap(end, false); got != want || err != nil {
 			t.Errorf("epoch %d ends at %d (%v), want %d", epoch, got, err, want)
 		}
 	}
@@ -37,10 +37,10 @@ func TestEpochEndsBehindACopiedGap(t *testing.T) {
 	fill(p)
 	loseTable := func() {
 		h.stop()
-		testutil.Must(t, os.Remove(filepath.Join(p.log.Path(), checkpoint.EpochsName)))
+		testutil.Must(t, os.Remove(filepath.Join(p.Path(), checkpoint.EpochsName)))
 		h.open()
 	}
-	promote := func() { testutil.Must(t, p.Promote()) }
+	promote := func() { testutil.Must(t, p.Mirrored().Promote()) }
 	for _, step := range []func(){func() {}, h.crash, h.restart, loseTable, promote, h.crash, loseTable} {
 		step()
 		p = h.partition("t")
@@ -68,9 +68,9 @@ func TestCopiedGapEndsAtThePromotion(t *testing.T) {
 		return build(&b)
 	}
 	copyIn(t, p, placed(0, 1, withKey("a")), placed(10, 2, withKey("b")), placed(20, 3, withKey("c")))
-	testutil.Must(t, p.Promote())
+	testutil.Must(t, p.Mirrored().Promote())
 	for _, key := range []string{"c", "c", "c", "active"} {
-		_, err := p.Append(withKey(key), AppendOptions{LeaderEpoch: p.LeaderEpoch()})
+		_, err := p.AppendRecords(withKey(key), AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 		testutil.Must(t, err)
 	}
 	await(t, p, p.LogEndOffset())

@@ -21,7 +21,7 @@ func TestEvictionWaitsForTheBucketAndRetentionDoesNot(t *testing.T) {
 		localStart int64
 	}{
 		"nothing":        {func(*tieredLog) {}, 8},
-		"withdrawn":      {func(l *tieredLog) { l.p.SetArchived(nil) }, 0},
+		"withdrawn":      {func(l *tieredLog) { l.p.Tier.SetArchived(nil) }, 0},
 		"uploaded again": {func(l *tieredLog) { l.b.archive(l.t, l.p) }, 0},
 		"restart":        {func(l *tieredLog) { l.restart(); l.configure() }, 0},
 	} {
@@ -49,7 +49,7 @@ func TestEvictedSegmentsFollowTheirNewObjects(t *testing.T) {
 	older := l.b.archive(t, l.p)
 	l.s.applyRetention()
 	newer[1].LastHeaderSum++ // other records
-	succeed(t, l.p.Relocate(newer))
+	succeed(t, l.p.Tier.Relocate(newer))
 	for _, locator := range []string{older[0].Locator, newer[1].Locator, older[2].Locator, older[3].Locator} {
 		l.b.objects.Delete(locator)
 	}

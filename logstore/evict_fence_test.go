@@ -21,7 +21,7 @@ func TestEvictionReadsTheFenceAfterItsEntry(t *testing.T) {
 		return nil
 	})
 	l.b.evict(t, l.p)
-	if files := filesMatching(t, l.o.FS, l.p.log.Path(), "*.log"); !v.sealed.Load() || len(files) != 5 {
+	if files := filesMatching(t, l.o.FS, l.p.Path(), "*.log"); !v.sealed.Load() || len(files) != 5 {
 		t.Fatalf("sealed: %v; left: %v", v.sealed.Load(), files)
 	}
 }

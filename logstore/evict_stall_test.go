@@ -26,7 +26,7 @@ func TestStalledEvictionIsMeasured(t *testing.T) {
 		t.Helper()
 		l.advance(60_000)
 		l.s.applyRetention()
-		if got := l.p.EvictionStalledMs(); got != wantMs {
+		if got := l.p.Tier.StalledMs(); got != wantMs {
 			t.Fatalf("stalled for %d ms, want %d", got, wantMs)
 		}
 	}

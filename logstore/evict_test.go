@@ -61,12 +61,12 @@ func (l *tieredLog) produce(count int) {
 // expect checks the log start, the first local offset, the records and the files.
 func (l *tieredLog) expect(start, localStart int64) {
 	l.t.Helper()
-	if got := l.p.Tiers().LocalStartOffset; l.p.LogStartOffset() != start || got != localStart {
+	if got := l.p.Tier.Tiers().LocalStartOffset; l.p.LogStartOffset() != start || got != localStart {
 		l.t.Fatalf("the log starts at %d, locally at %d; want %d and %d\n%s", l.p.LogStartOffset(), got, start, localStart, l.logs)
 	}
 	expect(l.t, l.p, l.want[start:]...)
-	all := l.p.log.Segments().All
-	if files := filesMatching(l.t, l.s.fs, l.p.log.Path(), "*.log"); len(files) != len(all) || l.p.SizeBytes() != locallog.SizeOf(all) {
+	all := l.p.Segments().All
+	if files := filesMatching(l.t, l.s.fs, l.p.Path(), "*.log"); len(files) != len(all) || l.p.SizeBytes() != locallog.SizeOf(all) {
 		l.t.Fatalf("%d segments of %d bytes; the size is %d, the files are %v", len(all), locallog.SizeOf(all), l.p.SizeBytes(), files)
 	}
 	if n := l.b.pins.Load(); n != 0 {
@@ -89,7 +89,7 @@ func TestEvictionKeepsTheLog(t *testing.T) {
 	l := newTieredLog(t, 9)
 	l.s.applyRetention()
 	l.expect(0, 0) // nothing is archived
-	held, err := l.p.Read(0, 1<<20, true, ReadUncommitted)
+	held, err := readAt(l.p, 0, 1<<20, true, ReadUncommitted)
 	succeed(t, err)
 	before, size := content(t, &held), l.p.SizeBytes()
 	l.b.evict(t, l.p)
@@ -120,7 +120,7 @@ func TestEvictionStopsAtWhatDiffers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := newTieredLog(t, 9)
-			l.p.SetArchived(change(l.b.archive(t, l.p)))
+			l.p.Tier.SetArchived(change(l.b.archive(t, l.p)))
 			l.s.applyRetention()
 			if said := strings.Contains(l.logs.String(), "differs from its copy"); said == (name == "missing") {
 				t.Errorf("the log:\n%s", l.logs)
@@ -145,7 +145,7 @@ func TestWhatIsNeverEvicted(t *testing.T) {
 		l.expect(0, 0)
 	}
 	l.configure()
-	l.p.SetArchived(nil)
+	l.p.Tier.SetArchived(nil)
 	l.s.applyRetention()
 	l.expect(0, 0)
 	for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
@@ -162,7 +162,7 @@ func TestEvictionStaysBelowTheLastStableOffset(t *testing.T) {
 	put(t, l.p, produced(1, 0, 0, true, "aborted")) // 3, the last of its segment
 	l.produce(4)
 	l.b.evict(t, l.p)
-	if got := l.p.Tiers(); got.LocalStartOffset != 2 || got.LastTieredOffset != 1 {
+	if got := l.p.Tier.Tiers(); got.LocalStartOffset != 2 || got.LastTieredOffset != 1 {
 		t.Fatalf("with a transaction open at 3: %+v", got)
 	}
 	marker := endTxn(t, l.p, 1, 0, false)
@@ -172,9 +172,9 @@ func TestEvictionStaysBelowTheLastStableOffset(t *testing.T) {
 		l.b.evict(t, l.p)
 		l.crash()
 		l.configure()
-		s, aborted, err := l.p.ReadWithAborted(2, 1<<20, true, true, nil)
-		if err != nil || !s.Remote() || !slices.Equal(aborted, want) || l.p.Tiers().LocalStartOffset > marker != (more > 0) {
-			t.Fatalf("%+v: aborted %v, %v", l.p.Tiers(), aborted, err)
+		s, aborted, err := l.p.Reader().ReadWithAborted(ReadRequest{Offset: 2, MaxBytes: 1 << 20, MinOneBatch: true, NoWait: true}, nil)
+		if err != nil || !s.Remote() || !slices.Equal(aborted, want) || l.p.Tier.Tiers().LocalStartOffset > marker != (more > 0) {
+			t.Fatalf("%+v: aborted %v, %v", l.p.Tier.Tiers(), aborted, err)
 		}
 		s.Release()
 	}
@@ -185,7 +185,7 @@ func TestLocalRetentionByTimeRollsTheActiveSegment(t *testing.T) {
 	l := newTieredLog(t, 0)
 	l.configure(func(c *Config) { c.LocalRetentionBytes, c.LocalRetentionMs = -1, 60_000 })
 	for i := range 7 {
-		_, err := l.p.Append(l.record(i), AppendOptions{LeaderEpoch: int32(i / 3)})
+		_, err := l.p.AppendRecords(l.record(i), AppendOptions{LeaderEpoch: int32(i / 3)})
 		succeed(t, err)
 		l.want = append(l.want, fmt.Sprintf("%03d", i))
 	}
@@ -194,8 +194,8 @@ func TestLocalRetentionByTimeRollsTheActiveSegment(t *testing.T) {
 	l.b.evict(t, l.p)
 	l.expect(0, 2)
 	l.advance(60_000)
-	l.p.SetArchived(nil)
-	if l.s.applyRetention(); len(l.p.log.Segments().All) != 3 {
+	l.p.Tier.SetArchived(nil)
+	if l.s.applyRetention(); len(l.p.Segments().All) != 3 {
 		t.Fatal("rolled while the bucket lacks earlier segments")
 	}
 	l.b.evict(t, l.p)
@@ -205,10 +205,10 @@ func TestLocalRetentionByTimeRollsTheActiveSegment(t *testing.T) {
 		l.expect(0, 7)
 		again()
 		l.configure()
-		if r, err := l.p.Append(l.record(6), AppendOptions{LeaderEpoch: 2}); err != nil || !r.Duplicate || r.BaseOffset != 6 {
+		if r, err := l.p.AppendRecords(l.record(6), AppendOptions{LeaderEpoch: 2}); err != nil || !r.Duplicate || r.BaseOffset != 6 {
 			t.Fatalf("the last record again: %+v, %v", r, err)
 		}
-		if _, err := l.p.Append(l.record(9), AppendOptions{LeaderEpoch: 2}); !errors.Is(err, ErrOutOfOrderSequence) {
+		if _, err := l.p.AppendRecords(l.record(9), AppendOptions{LeaderEpoch: 2}); !errors.Is(err, ErrOutOfOrderSequence) {
 			t.Fatalf("a gap in the sequence: %v", err)
 		}
 		for epoch, want := range []int64{3, 6, 7} {
@@ -230,7 +230,7 @@ func TestTiers(t *testing.T) {
 			LocalStartOffset: local, LastTieredOffset: last, PendingUploadOffset: pending, RemoteBytes: remote * size, RemoteSegments: remote,
 			TieredBytes: tiered * size, TieredSegments: tiered, LagBytes: lag * size, LagSegments: lag,
 		}
-		if got := l.p.Tiers(); got != want {
+		if got := l.p.Tier.Tiers(); got != want {
 			t.Fatalf("got  %+v\nwant %+v", got, want)
 		}
 	}
@@ -239,21 +239,21 @@ func TestTiers(t *testing.T) {
 	check(0, -1, 0, 0, 0, 2)
 	l.b.archive(t, l.p)
 	check(0, 3, 4, 0, 2, 0)
-	l.p.SetArchived(nil) // the bucket is away
+	l.p.Tier.SetArchived(nil) // the bucket is away
 	check(0, 3, 4, 0, 2, 0)
 	l.produce(2)
 	l.configure(func(c *Config) { c.RemoteCopyDisable = true })
 	l.b.evict(t, l.p)
 	check(0, 3, 4, 0, 2, 1)
 	l.configure()
-	l.p.SetArchived(l.b.archive(t, l.p)[:2])
+	l.p.Tier.SetArchived(l.b.archive(t, l.p)[:2])
 	l.s.applyRetention()
 	check(4, 3, 4, 2, 2, 1)
 	l.configure(func(c *Config) { c.RemoteStorage = false })
 	check(4, -1, -1, 2, 2, 0)
 	l.configure()
 	advanceStart(l.p, 6) // as between retention's two steps
-	if got := l.p.Tiers().LastTieredOffset; got != -1 {
+	if got := l.p.Tier.Tiers().LastTieredOffset; got != -1 {
 		t.Errorf("the last tiered offset is %d, below the log start", got)
 	}
 }
@@ -282,14 +282,14 @@ func TestRetentionCountsRemoteSegments(t *testing.T) {
 	for _, to := range []int64{9, 13} { // within a remote segment
 		_, err := l.p.DeleteRecords(to)
 		succeed(t, err)
-		if _, err := l.p.Read(to-1, 1, true, ReadUncommitted); !errors.Is(err, ErrOffsetOutOfRange) {
+		if _, err := readAt(l.p, to-1, 1, true, ReadUncommitted); !errors.Is(err, ErrOffsetOutOfRange) {
 			t.Fatalf("below the start: %v", err)
 		}
 		l.expectAlways(to, 20)
 	}
 	apply(func(c *Config) { c.RetentionBytes = 3 * recordBytes }, 22, 22)
 	for _, name := range []string{layout.RemoteName, layout.RemoteGuardName} {
-		if left := filesMatching(t, l.s.fs, l.p.log.Path(), name); len(left) > 0 {
+		if left := filesMatching(t, l.s.fs, l.p.Path(), name); len(left) > 0 {
 			t.Errorf("%v is left", left)
 		}
 	}
@@ -340,11 +340,11 @@ func TestRoundOfTheCleanerEndsAtAnEviction(t *testing.T) {
 	t.Parallel()
 	l := newTieredLog(t, 9)
 	l.configure(compacted, func(c *Config) { c.SegmentBytes = 150 })
-	plan, _ := l.s.compactor.Plan(&l.p.compaction)
+	plan, _ := l.s.compactor.Plan(&l.p.Compaction)
 	l.configure()
-	l.p.SetArchived(l.b.archive(t, l.p)[:1])
+	l.p.Tier.SetArchived(l.b.archive(t, l.p)[:1])
 	l.s.applyRetention()
-	if err := l.s.compactor.Round(context.Background(), &l.p.compaction, plan); !errors.Is(err, compaction.ErrRemoteSegments) {
+	if err := l.s.compactor.Round(context.Background(), &l.p.Compaction, plan); !errors.Is(err, compaction.ErrRemoteSegments) {
 		t.Fatalf("the round: %v", err)
 	}
 	l.expect(0, 2)
@@ -362,7 +362,7 @@ func faultyLog(t *testing.T, count int, change ...func(*Options)) (l *tieredLog,
 			return nil
 		}}
 	})...)
-	succeed(t, checkpointer.WriteSeals(&l.p.log))
+	succeed(t, checkpointer.WriteSeals(&l.p.Log))
 	return l, func(f func(vfs.Op) error) { fault.Store(&f) }
 }
 
@@ -427,28 +427,28 @@ func TestReadersDuringEvictions(t *testing.T) {
 	for range 2 {
 		readers.Go(func() {
 			for !done.Load() && !t.Failed() {
-				at := max(l.p.Tiers().LocalStartOffset, 2)
-				s, _, err := l.p.ReadWithAborted(at, 1, true, false, nil)
+				at := max(l.p.Tier.Tiers().LocalStartOffset, 2)
+				s, _, err := l.p.Reader().ReadWithAborted(ReadRequest{Offset: at, MaxBytes: 1, MinOneBatch: true}, nil)
 				if err != nil || s.Len == 0 || batch.View(s.Mem).BaseOffset() != at {
 					t.Errorf("read at %d: %d bytes, %v", at, s.Len, err)
 				}
 				s.Release()
-				if found, _, err := l.p.OffsetForTimestamp(t.Context(), l.firstMs+(at-2)*1000, ReadCommitted); err != nil || found.Offset != at {
+				if found, _, err := l.p.Reader().OffsetForTimestamp(t.Context(), l.firstMs+(at-2)*1000, ReadCommitted); err != nil || found.Offset != at {
 					t.Errorf("the time of offset %d: %+v, %v", at, found, err)
 				}
-				if aborted, err := l.p.AbortedTransactions(0, count, nil); err != nil || len(aborted) != 1 {
+				if aborted, err := l.p.Reader().Aborted(nil, 0, count, nil); err != nil || len(aborted) != 1 {
 					t.Errorf("aborted: %v, %v", aborted, err)
 				}
 			}
 		})
 	}
 	for i := range offered {
-		l.p.SetArchived(offered[:i+1])
+		l.p.Tier.SetArchived(offered[:i+1])
 		l.s.applyRetention()
 	}
 	done.Store(true)
 	readers.Wait()
-	if n := l.p.Tiers().RemoteSegments; n != int64(len(offered)) {
+	if n := l.p.Tier.Tiers().RemoteSegments; n != int64(len(offered)) {
 		t.Errorf("%d of %d segments were evicted", n, len(offered))
 	}
 }

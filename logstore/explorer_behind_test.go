@@ -62,11 +62,11 @@ func exploreWriteBehind(volume vfs.WriteBehind) func(*testing.T, *explorer) {
 			refusals.Store(counts[i])
 			for refusals.Load() > 0 {
 				n.produceRetrying(2)
-				n.p.log.Sync()
+				n.p.Sync()
 			}
 		}
 		n.produceRetrying(1)
-		testutil.Eventually(t, n.p.log.SyncAll)
+		testutil.Eventually(t, n.p.SyncAll)
 		x.step("the stop")
 		x.disarm()
 		n.expectAll()
@@ -84,7 +84,7 @@ func exploreThinPool(t *testing.T, x *explorer) {
 	x.armed.Store(true)
 	succeed(t, x.m.FailWriteBack(firstLog(n.p), unix.ENOSPC))
 	x.step("the sync that gets the error")
-	n.p.log.Sync()
+	n.p.Sync()
 	n.produceRetrying(2)
 	x.disarm()
 	n.expectAll()
@@ -97,7 +97,7 @@ func (n *numbers) produceRetrying(count int) {
 		i := n.model.tried.Add(1) - 1
 		testutil.Eventually(n.t, func() error {
 			o := AppendOptions{AwaitsCommit: i%4 != 0}
-			r, err := n.p.Append(produced(7, 0, int32(i), false, fmt.Sprint(i)), o)
+			r, err := n.p.AppendRecords(produced(7, 0, int32(i), false, fmt.Sprint(i)), o)
 			if err == nil {
 				err = awaitAppend(n.p, r)
 			}

@@ -110,7 +110,7 @@ func (g *ledgerLog) small() []byte { return g.record(batch.Builder{}, 0) }
 func (g *ledgerLog) try(records []byte, o AppendOptions) (AppendResult, error) {
 	p := g.p.Load()
 	g.tried.Store(max(g.tried.Load(), p.LogEndOffset()+1))
-	r, err := p.Append(records, o)
+	r, err := p.AppendRecords(records, o)
 	if err == nil && !o.AwaitsCommit {
 		g.told.Store(r.LastOffset + 1)
 	}
@@ -236,7 +236,7 @@ func (l *ledger) recover(fsys vfs.FS, killed bool, then func(*Store) error) (err
 func (l *ledger) goesOn(s *Store) error {
 	for _, g := range l.logs {
 		p := s.Get(g.topic, 0)
-		r, err := p.Append(records("next"), acksAll)
+		r, err := p.AppendRecords(records("next"), acksAll)
 		if err == nil {
 			err = awaitAppend(p, r)
 		}
@@ -256,7 +256,7 @@ func (g *ledgerLog) verify(p *Partition, promised int64) error {
 	}
 	found := map[int64]bool{}
 	for next := start; next < end; {
-		slice, err := p.Read(next, 1<<20, true, ReadUncommitted)
+		slice, err := readAt(p, next, 1<<20, true, ReadUncommitted)
 		if err != nil || slice.Len == 0 {
 			return fmt.Errorf("nothing at offset %d of %d: %w", next, end, err)
 		}

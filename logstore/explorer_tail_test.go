@@ -57,7 +57,7 @@ func smallSegments(c *Config) { c.SegmentBytes = 400 }
 func exploreMixedAcks(t *testing.T, x *explorer) {
 	a, b := newLedger(t, x)
 	a.produce(2)
-	pinned, err := a.p.Load().Read(0, 1<<20, true, ReadUncommitted)
+	pinned, err := readAt(a.p.Load(), 0, 1<<20, true, ReadUncommitted)
 	succeed(t, err)
 	defer pinned.Release()
 	before := content(t, &pinned)

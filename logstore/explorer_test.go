@@ -299,7 +299,7 @@ func (n *numbers) appendNext(mayBuffer bool) (end int64, _ error) {
 	defer n.appending.Unlock()
 	i := n.model.tried.Add(1) - 1
 	o := AppendOptions{AwaitsCommit: mayBuffer && i%4 != 0}
-	r, err := n.p.Append(produced(7, 0, int32(i), false, fmt.Sprint(i)), o)
+	r, err := n.p.AppendRecords(produced(7, 0, int32(i), false, fmt.Sprint(i)), o)
 	if err == nil && r.BaseOffset != i {
 		err = fmt.Errorf("record %d got offset %d", i, r.BaseOffset)
 	}
@@ -324,7 +324,7 @@ func exploreAppend(t *testing.T, x *explorer) {
 	n.produce(3)
 	for range 3 { // one commit for several
 		i := n.model.tried.Add(1) - 1
-		if _, err := n.p.Append(produced(7, 0, int32(i), false, fmt.Sprint(i)), AppendOptions{}); err != nil {
+		if _, err := n.p.AppendRecords(produced(7, 0, int32(i), false, fmt.Sprint(i)), AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -365,7 +365,7 @@ func exploreWriteBack(t *testing.T, x *explorer) {
 	x.fault.Store(&fault)
 	x.armed.Store(true)
 	failing.Store(true)
-	n.p.log.Sync()
+	n.p.Sync()
 	if err := n.p.Err(); !errors.Is(err, ErrStorage) {
 		t.Fatalf("after a failed write-back: %v", err)
 	}
@@ -391,7 +391,7 @@ func exploreRemoved(t *testing.T, x *explorer) {
 	n.segmentBytes = 1 << 20 // a roll has the files synced
 	n.open()
 	n.produce(3)
-	n.p.log.Sync()
+	n.p.Sync()
 	n.model.journalRemoved.Store(true)
 	for half, name := range journal.Names {
 		if err := x.m.Remove("/data/" + name); err != nil {
@@ -403,7 +403,7 @@ func exploreRemoved(t *testing.T, x *explorer) {
 			awaitWriteBack(n.t, n.h.s.dirs[0].Commits)
 		}
 		x.disarm()
-		n.p.log.Sync()
+		n.p.Sync()
 	}
 }
 
@@ -469,7 +469,7 @@ func newTieredNumbers(t *testing.T, x *explorer) (n *numbers, configure func(fun
 		n.h.makeJournals()
 	}
 	n.open()
-	base := n.p.Config()
+	base := *n.p.Config()
 	evictSealed(&base)
 	n.p.SetConfig(base)
 	return n, func(change func(*Config)) {
@@ -491,7 +491,7 @@ func exploreEviction(t *testing.T, x *explorer) {
 	n.model.bucket.evict(t, n.p)
 	n.produce(1)
 	x.disarm()
-	if got := n.p.Tiers(); got.LocalStartOffset != 17 {
+	if got := n.p.Tier.Tiers(); got.LocalStartOffset != 17 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -571,7 +571,7 @@ func exploreInPlace(t *testing.T, x *explorer) {
 	x.fault.Store(&fault)
 	failing.Store(true)
 	i := n.model.tried.Add(1) - 1
-	lost, err := n.p.Append(produced(7, 0, int32(i), false, fmt.Sprint(i)), AppendOptions{})
+	lost, err := n.p.AppendRecords(produced(7, 0, int32(i), false, fmt.Sprint(i)), AppendOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -584,7 +584,7 @@ func exploreInPlace(t *testing.T, x *explorer) {
 	again := batch.Builder{HasProducer: true, ProducerID: 7, BaseSequence: int32(i)}
 	again.Append(1000, []byte("longer"), fmt.Append(nil, i))
 	for { // other bytes at the same place: nothing that remembers those of the failed commit may bring them back
-		r, err := n.p.Append(build(&again), AppendOptions{})
+		r, err := n.p.AppendRecords(build(&again), AppendOptions{})
 		if err == nil && awaitAppend(n.p, r) == nil {
 			break
 		}
@@ -611,13 +611,13 @@ func dirty(t *testing.T, x *explorer) (h *harness, p *Partition) {
 		want[fmt.Sprint("k", n%2)] = fmt.Sprint(n, strings.Repeat("x", 120))
 		put(t, p, keyed(batch.Compression(n%5), now, fmt.Sprint("k", n%2, "=", want[fmt.Sprint("k", n%2)])))
 		r := put(t, p, transactional(int64(n), "k0", "never"))
-		if _, err := p.Append(batch.EndTxnMarker(nil, int64(n), 0, false, 1, now), AppendOptions{Origin: OriginCoordinator}); err != nil {
+		if _, err := p.AppendRecords(batch.EndTxnMarker(nil, int64(n), 0, false, 1, now), AppendOptions{Origin: OriginCoordinator}); err != nil {
 			t.Fatal(err)
 		}
 		await(t, p, r.LastOffset+2)
 	}
 	end = p.LogEndOffset()
-	if err := checkpointer.WriteSeals(&p.log); err != nil {
+	if err := checkpointer.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	return h, p
@@ -739,15 +739,15 @@ func exploreTopics(t *testing.T, x *explorer) {
 		}
 		if p != nil && p.LogEndOffset() > 0 {
 			got := values(t, p, 0, ReadUncommitted)
-			if want := fmt.Sprint(p.TopicID()[0]); slices.ContainsFunc(got, func(v string) bool { return v != want }) {
-				return fmt.Errorf("topic id %v holds %v", p.TopicID(), got)
+			if want := fmt.Sprint(p.TopicID[0]); slices.ContainsFunc(got, func(v string) bool { return v != want }) {
+				return fmt.Errorf("topic id %v holds %v", p.TopicID, got)
 			}
 		}
-		if p != nil && int64(p.TopicID()[0]) > created.Load() {
-			return fmt.Errorf("topic id %v was never made", p.TopicID())
+		if p != nil && int64(p.TopicID[0]) > created.Load() {
+			return fmt.Errorf("topic id %v was never made", p.TopicID)
 		}
 		next, err := s.Ensure("t", [16]byte{99}, 0, DefaultConfig())
-		if err != nil || next.LogEndOffset() != 0 && (p == nil || p.TopicID() != [16]byte{}) {
+		if err != nil || next.LogEndOffset() != 0 && (p == nil || p.TopicID != [16]byte{}) {
 			return fmt.Errorf("a new topic of the name: %w", err)
 		}
 		return s.Close(context.Background())

@@ -39,19 +39,19 @@ func TestDirectoryThatFailsWhileServing(t *testing.T) {
 			for i := range 8 {
 				p := h.partition(fmt.Sprint("t", i), func(c *Config) { c.RetentionMs = -1 })
 				put(t, p, records("0"))
-				in[p.Dir()] = append(in[p.Dir()], p)
+				in[p.Dir().Path] = append(in[p.Dir().Path], p)
 			}
 			if len(in["/a"]) < 3 || len(in["/b"]) < 3 {
 				t.Fatalf("placement: %d and %d", len(in["/a"]), len(in["/b"]))
 			}
 			failing.Store(true)
 			for _, p := range in["/b"] {
-				r, err := p.Append(records("lost"), AppendOptions{})
+				r, err := p.AppendRecords(records("lost"), AppendOptions{})
 				if err == nil {
 					err = awaitAppend(p, r)
 				}
 				if !errors.Is(err, ErrStorage) {
-					t.Errorf("%s in the directory that fails: %v", p.Topic(), err)
+					t.Errorf("%s in the directory that fails: %v", p.Topic, err)
 				}
 			}
 			for round := range 3 {
@@ -64,7 +64,7 @@ func TestDirectoryThatFailsWhileServing(t *testing.T) {
 			for _, p := range in["/a"][1:] {
 				expect(t, p, "0", "1", "2", "3")
 			}
-			if err := h.s.Delete(in["/a"][0].Topic(), 0); err != nil {
+			if err := h.s.Delete(in["/a"][0].Topic, 0); err != nil {
 				t.Errorf("a deletion in the other directory: %v", err)
 			}
 			failing.Store(false)

@@ -37,7 +37,7 @@ func (b *fakeBucket) failWith(err error) {
 // archive uploads the sealed, durable local segments and offers them.
 func (b *fakeBucket) archive(t testing.TB, p *Partition) (offered []remotelog.Segment) {
 	t.Helper()
-	all := p.log.Segments().All
+	all := p.Segments().All
 	for _, g := range all[:len(all)-1] {
 		if g.EndOffset.Load() > p.DurableOffset() {
 			break
@@ -59,7 +59,7 @@ func (b *fakeBucket) archive(t testing.TB, p *Partition) (offered []remotelog.Se
 		}
 		offered = append(offered, s)
 	}
-	p.SetArchived(offered)
+	p.Tier.SetArchived(offered)
 	return offered
 }
 

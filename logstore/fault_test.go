@@ -90,7 +90,7 @@ func (r *faultyRun) sendWindow(p *Partition, producer int) error {
 	var sent []AppendResult
 	var failure error
 	for s := first; s < min(first+3, faultRecords); s++ {
-		result, err := p.Append(r.record(producer, s), AppendOptions{AwaitsCommit: s%4 != 0})
+		result, err := p.AppendRecords(r.record(producer, s), AppendOptions{AwaitsCommit: s%4 != 0})
 		if err != nil {
 			if errors.Is(err, ErrOutOfOrderSequence) && len(sent) == 0 {
 				return fmt.Errorf("producer %d, batch %d: what was acknowledged before it is not known: %w", producer, s, err)
@@ -139,7 +139,7 @@ func (r *faultyRun) verify(p *Partition) error {
 	got := map[string]int64{}
 	next := [2]int{}
 	for offset := p.LogStartOffset(); offset < p.LogEndOffset(); {
-		s, err := p.Read(offset, 1<<20, true, ReadUncommitted)
+		s, err := readAt(p, offset, 1<<20, true, ReadUncommitted)
 		if err != nil || s.Len == 0 {
 			return fmt.Errorf("read of %d: %d bytes, %w", offset, s.Len, err)
 		}

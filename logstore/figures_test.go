@@ -111,7 +111,7 @@ func TestFigureRecovery(t *testing.T) {
 				mine := slices.Clone(b)
 				for range 32 {
 					batch.View(mine).SetBaseOffset(0)
-					if _, err := p.Append(mine, AppendOptions{}); err != nil {
+					if _, err := p.AppendRecords(mine, AppendOptions{}); err != nil {
 						t.Error(err)
 						return
 					}
@@ -233,7 +233,7 @@ func TestFigureFlat(t *testing.T) {
 	fill := func(p *Partition, bytes int64) {
 		for p.SizeBytes() < bytes {
 			b := slices.Clone(big)
-			if _, err := p.Append(b, AppendOptions{}); err != nil {
+			if _, err := p.AppendRecords(b, AppendOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -283,7 +283,7 @@ func TestFigureFlat(t *testing.T) {
 			for k := range 500 {
 				b.Append(1000, fmt.Appendf(nil, "key-%d", (i*500+k)%50_000), fmt.Appendf(nil, "%d %s", i, value))
 			}
-			if _, err := dirty.Append(build(&b), AppendOptions{}); err != nil {
+			if _, err := dirty.AppendRecords(build(&b), AppendOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			if i > 20_000 {
@@ -298,7 +298,7 @@ func TestFigureFlat(t *testing.T) {
 		var measuring sync.WaitGroup
 		measuring.Go(func() { latency = measure(stop) })
 		began := time.Now()
-		c := old.Config()
+		c := *old.Config()
 		c.RetentionBytes = 1
 		old.SetConfig(c)
 		h.s.applyRetention()
@@ -313,7 +313,7 @@ func TestFigureFlat(t *testing.T) {
 		measuring.Wait()
 		t.Logf("alone: %s", alone)
 		t.Logf("beside retention (%v) and compaction (%v): %s", retention.Round(time.Millisecond), compaction.Round(time.Millisecond), latency)
-		if err := h.s.Delete(old.Topic(), 0); err != nil {
+		if err := h.s.Delete(old.Topic, 0); err != nil {
 			t.Fatal(err)
 		}
 	}

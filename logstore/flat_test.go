@@ -26,7 +26,7 @@ func TestNobodyWaitsForRetentionOrCompaction(t *testing.T) {
 		{"retention", func(op vfs.Op) bool {
 			return (op.Kind == vfs.OpRename || op.Kind == vfs.OpRemove || op.Kind == vfs.OpTruncate) && strings.Contains(op.Name, "/t-0/0") && !strings.HasSuffix(op.Name, layout.TemporarySuffix)
 		}, func(c *Config) { c.RetentionBytes, c.RetentionMs = 300, -1 }, func(p *Partition) {
-			if err := trim.Apply(&p.log, p.store.nowMs(), false); err != nil {
+			if err := trim.Apply(&p.Log, p.store.nowMs(), false); err != nil {
 				t.Error(err)
 			}
 		}},
@@ -64,7 +64,7 @@ func TestNobodyWaitsForRetentionOrCompaction(t *testing.T) {
 			for i := range 20 {
 				put(t, p, keyed(0, h.s.nowMs(), fmt.Sprintf("k%d=%d", i%3, i)))
 			}
-			if err := checkpointer.WriteSeals(&p.log); err != nil {
+			if err := checkpointer.WriteSeals(&p.Log); err != nil {
 				t.Fatal(err)
 			}
 			h.partition("t", func(c *Config) { config(c); c.SegmentBytes = 1 << 20; tc.config(c) })
@@ -89,7 +89,7 @@ func TestNobodyWaitsForRetentionOrCompaction(t *testing.T) {
 						defer close(served)
 						r := put(t, p, keyed(0, h.s.nowMs(), "k0=new"))
 						put(t, other, records("x"))
-						s, err := p.Read(r.LastOffset, 1<<20, true, ReadCommitted)
+						s, err := readAt(p, r.LastOffset, 1<<20, true, ReadCommitted)
 						if err != nil || s.Len == 0 {
 							t.Errorf("%s: read of %d: %d bytes, %v", step, r.LastOffset, s.Len, err)
 						}

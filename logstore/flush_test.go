@@ -44,7 +44,7 @@ func TestRelaxedFlush(t *testing.T) {
 	h := start(t, func(o *Options) { o.Dirs, o.FS, o.Listener = []string{"/data"}, fsys, listener })
 	p := h.partition("a", func(c *Config) { c.FlushMessages = 10 })
 	for i := range 9 {
-		if _, err := p.Append(records(fmt.Sprint(i)), AppendOptions{}); err != nil {
+		if _, err := p.AppendRecords(records(fmt.Sprint(i)), AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if p.HighWatermark() != int64(i+1) || listener.advanced.Load() != int64(i+1) {
@@ -55,7 +55,7 @@ func TestRelaxedFlush(t *testing.T) {
 	if n := syncs.Load(); n != 0 {
 		t.Fatalf("%d syncs before flush.messages", n)
 	}
-	if _, err := p.Append(records("9"), AppendOptions{}); err != nil {
+	if _, err := p.AppendRecords(records("9"), AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	<-seen
@@ -64,7 +64,7 @@ func TestRelaxedFlush(t *testing.T) {
 		t.Fatalf("durable up to %d", p.DurableOffset())
 	}
 	q := h.partition("b", func(c *Config) { c.FlushMessages, c.FlushMs = 1<<62, 20 })
-	if _, err := q.Append(records("x"), AppendOptions{}); err != nil {
+	if _, err := q.AppendRecords(records("x"), AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -94,7 +94,7 @@ func TestOneCommitServesMany(t *testing.T) {
 	p := h.partition("a")
 	done := make(chan int64, 200)
 	send := func() {
-		r, err := p.Append(records("x"), AppendOptions{})
+		r, err := p.AppendRecords(records("x"), AppendOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -137,7 +137,7 @@ func TestSeveralDirectories(t *testing.T) {
 	for i := range 9 {
 		p := h.partition(fmt.Sprint("t", i))
 		put(t, p, records(fmt.Sprint(i)))
-		count[p.Dir()]++
+		count[p.Dir().Path]++
 	}
 	for _, d := range h.o.Dirs {
 		if count[d] != 3 {
@@ -228,16 +228,16 @@ func stallDisk(t *testing.T, suffix string, journalBytes int64) {
 	p := h.partition("a")
 	put(t, p, records("0"))
 	armed.Store(true)
-	if _, err := p.Append(records("1"), AppendOptions{}); err != nil {
+	if _, err := p.AppendRecords(records("1"), AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	<-reached
 	now.Add(limits.CommitStalledMs - 1)
-	if _, err := p.Append(records("2"), AppendOptions{}); err != nil || p.Stalled() {
+	if _, err := p.AppendRecords(records("2"), AppendOptions{}); err != nil || p.Stalled() {
 		t.Fatalf("before the bound: %v", err)
 	}
 	now.Add(1)
-	if _, err := p.Append(records("3"), AppendOptions{}); !errors.Is(err, ErrStalled) || len(h.s.Stalled()) != 1 {
+	if _, err := p.AppendRecords(records("3"), AppendOptions{}); !errors.Is(err, ErrStalled) || len(h.s.Stalled()) != 1 {
 		t.Fatalf("beyond the bound: %v", err)
 	}
 	expect(t, p, "0")
@@ -267,7 +267,7 @@ func TestStopWithAStalledDisk(t *testing.T) {
 	p := h.partition("a")
 	put(t, p, records("0"))
 	armed.Store(true)
-	if _, err := p.Append(records("1"), AppendOptions{}); err != nil {
+	if _, err := p.AppendRecords(records("1"), AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	<-reached

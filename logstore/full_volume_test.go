@@ -143,11 +143,11 @@ func TestReplayOnAFullNetworkVolume(t *testing.T) {
 	byStart := refused.Load()
 	testutil.Await(t, "the write is retried", func() bool { return refused.Load() >= byStart+2 })
 	expect(t, p, filledValues...)
-	if _, err := p.Append(records("refused"), acksAll); !errors.Is(err, unix.ENOSPC) {
+	if _, err := p.AppendRecords(records("refused"), acksAll); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("an append got %v", err)
 	}
-	if !commits.Network || p.log.Synced() != 2 || p.Err() != nil {
-		t.Fatalf("network %v, synced to %d, offline: %v", commits.Network, p.log.Synced(), p.Err())
+	if !commits.Network || p.Synced() != 2 || p.Err() != nil {
+		t.Fatalf("network %v, synced to %d, offline: %v", commits.Network, p.Synced(), p.Err())
 	}
 	l.startAfterPowerFailure(t, 0)
 

@@ -56,7 +56,7 @@ func TestReadsGoOnAfterASyncFoundNoSpace(t *testing.T) {
 	p := h.partition("t")
 	put(t, p, records("a"))
 	full.Store(true)
-	r, err := p.Append(records("b"), AppendOptions{})
+	r, err := p.AppendRecords(records("b"), AppendOptions{})
 	if err == nil {
 		err = awaitAppend(p, r)
 	}
@@ -64,7 +64,7 @@ func TestReadsGoOnAfterASyncFoundNoSpace(t *testing.T) {
 		t.Fatalf("commit on a full volume: %v", err)
 	}
 	mustHave(t, p, "a")
-	if at, ok, err := p.OffsetForTimestamp(t.Context(), 0, ReadUncommitted); err != nil || !ok || at.Offset != 0 {
+	if at, ok, err := p.Reader().OffsetForTimestamp(t.Context(), 0, ReadUncommitted); err != nil || !ok || at.Offset != 0 {
 		t.Errorf("lookup by time: %+v, %v, %v", at, ok, err)
 	}
 	full.Store(false)

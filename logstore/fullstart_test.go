@@ -20,7 +20,7 @@ func TestStartOnAVolumeThatRefusesOverwrites(t *testing.T) {
 	h.open()
 	p = h.s.Get("t", 0)
 	mustHave(t, p, "a", "b")
-	if _, err := p.Append(records("c"), AppendOptions{}); !errors.Is(err, ErrStorage) {
+	if _, err := p.AppendRecords(records("c"), AppendOptions{}); !errors.Is(err, ErrStorage) {
 		t.Errorf("append to a full volume: %v", err)
 	}
 	full.Store(false)

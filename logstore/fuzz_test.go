@@ -87,13 +87,13 @@ func FuzzRecovery(f *testing.F) {
 		readAll(t, p, point == 0)
 		end := p.LogEndOffset()
 		next := end
-		if gaps := p.Gaps(); len(gaps) > 0 { // its recovery point or its snapshot shows a lost end
+		if gaps := p.Gaps().List(); len(gaps) > 0 { // its recovery point or its snapshot shows a lost end
 			next = gaps[0].To
 		}
-		if r, err := p.Append(stamped(s.nowMs(), "next"), AppendOptions{LeaderEpoch: p.LeaderEpoch()}); err != nil || r.BaseOffset != next {
+		if r, err := p.AppendRecords(stamped(s.nowMs(), "next"), AppendOptions{LeaderEpoch: p.LeaderEpoch()}); err != nil || r.BaseOffset != next {
 			t.Fatalf("append at %d: %+v %v", end, r, err)
 		}
-		if _, _, err := p.OffsetForTimestamp(context.Background(), 500, ReadLogEnd); err != nil && !mayFail(err) {
+		if _, _, err := p.Reader().OffsetForTimestamp(context.Background(), 500, ReadLogEnd); err != nil && !mayFail(err) {
 			t.Fatal(err)
 		}
 		abortedOf(t, p, 0, end)
@@ -112,7 +112,7 @@ func readAll(t *testing.T, p *Partition, checked bool) {
 	next := p.LogStartOffset()
 	lastIsWhole := true
 	for next < p.LogEndOffset() {
-		s, err := p.Read(next, 1<<20, true, ReadUncommitted)
+		s, err := readAt(p, next, 1<<20, true, ReadUncommitted)
 		if !checked && errors.Is(err, ErrCorruptMessage) {
 			return // recovery does not read all that is below the recovery point
 		}
@@ -144,7 +144,7 @@ func readAll(t *testing.T, p *Partition, checked bool) {
 // isReportedAsDamaged reports whether a verifying read of s stops at position at or before it.
 // A zero-copy read returns synced batches as they are stored, damaged headers included.
 func isReportedAsDamaged(t *testing.T, p *Partition, s *Slice, at int) bool {
-	intact, err := p.CopyIntact(s, make([]byte, s.Len))
+	intact, err := p.Reader().CopyIntact(s, make([]byte, s.Len))
 	if err != nil && !errors.Is(err, ErrCorruptMessage) {
 		t.Fatal(err)
 	}

@@ -19,9 +19,9 @@ import (
 // noteGap restarts the store as after a restore of the partition.
 func (h *harness) noteGap(p *Partition) {
 	h.t.Helper()
-	dir := p.log.Path()
+	dir := p.Path()
 	h.stop()
-	testutil.Must(h.t, recovery.NoteGap(h.s0(), dir, p.Topic()))
+	testutil.Must(h.t, recovery.NoteGap(h.s0(), dir, p.Topic))
 	h.open()
 }
 
@@ -38,14 +38,14 @@ func putBehindGap(t testing.TB, p *Partition, b []byte) int64 {
 
 func expectFrom(t *testing.T, p *Partition, offset int64, want ...string) {
 	t.Helper()
-	if s, err := p.Read(offset, 1, true, ReadCommitted); err == nil && s.Len > 0 {
+	if s, err := readAt(p, offset, 1, true, ReadCommitted); err == nil && s.Len > 0 {
 		defer s.Release()
 		if last := batch.View(content(t, &s)).LastOffset(); last < offset {
 			t.Fatalf("a read at offset %d returns the batch that ends at %d", offset, last)
 		}
 	}
-	if got := values(t, p, offset, ReadCommitted); !p.InRange(offset) || !slices.Equal(got, want) {
-		t.Fatalf("from offset %d: %v, in range: %v; want %v", offset, got, p.InRange(offset), want)
+	if got := values(t, p, offset, ReadCommitted); !p.Reader().InRange(offset) || !slices.Equal(got, want) {
+		t.Fatalf("from offset %d: %v, in range: %v; want %v", offset, got, p.Reader().InRange(offset), want)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestGapOpensAtTheFirstRecord(t *testing.T) {
 				expectFrom(t, p, end, "new")
 				expect(t, p, append(old, "new")...)
 			}
-			if next := put(t, p, records("next")).BaseOffset; next != first+1 || p.InRange(first+3) {
+			if next := put(t, p, records("next")).BaseOffset; next != first+1 || p.Reader().InRange(first+3) {
 				t.Errorf("offset %d follows %d", next, first)
 			}
 			h.expectNoComplaint()
@@ -112,7 +112,7 @@ func TestEveryOffsetOfAGapLeadsToItsEnd(t *testing.T) {
 		for i := range int64(8) {
 			expectFrom(t, p, 1+i<<29, want...)
 		}
-		if got := len(p.Producers()); got != len(want) {
+		if got := len(p.Producers().List()); got != len(want) {
 			t.Errorf("%d producers, want %d", got, len(want))
 		}
 	}
@@ -135,7 +135,7 @@ func TestMarkersAndRetriesOpenNoGap(t *testing.T) {
 	h.crash()
 	p = h.partition("t")
 	expectFrom(t, p, 2, "new")
-	if aborted, err := p.AbortedTransactions(0, math.MaxInt64, nil); len(aborted) != 1 || err != nil {
+	if aborted, err := p.Reader().Aborted(nil, 0, math.MaxInt64, nil); len(aborted) != 1 || err != nil {
 		t.Errorf("aborted transactions: %v, %v", aborted, err)
 	}
 	h.expectNoComplaint()
@@ -151,7 +151,7 @@ func TestProducerGoesOnAfterItsLostRecords(t *testing.T) {
 	p = h.partition("t")
 	putBehindGap(t, p, produced(1, 0, 50, false, "c"))
 	put(t, p, produced(2, 1, 70, false, "d"))
-	_, err := p.Append(produced(1, 0, 60, false, "e"), AppendOptions{LeaderEpoch: p.LeaderEpoch()})
+	_, err := p.AppendRecords(produced(1, 0, 60, false, "e"), AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 	if !errors.Is(err, ErrOutOfOrderSequence) {
 		t.Errorf("a second jump of the sequence: %v", err)
 	}
@@ -174,7 +174,7 @@ func TestPositionInAGapOutlivesTheRecordsBeforeIt(t *testing.T) {
 	}
 	_, err := p.DeleteRecords(first + 1)
 	testutil.Must(t, err)
-	if _, err := p.Read(60, 1<<20, true, ReadUncommitted); !errors.Is(err, ErrOffsetOutOfRange) {
+	if _, err := readAt(p, 60, 1<<20, true, ReadUncommitted); !errors.Is(err, ErrOffsetOutOfRange) {
 		t.Errorf("a consumer that has missed a record gets %v", err)
 	}
 	h.expectNoComplaint()
@@ -215,7 +215,7 @@ func TestEvictionAcrossAGap(t *testing.T) {
 		b.evict(t, p)
 		h.restart()
 		p = h.partition("t", evictSealed)
-		if got := p.Tiers().RemoteSegments; int(got) != remote {
+		if got := p.Tier.Tiers().RemoteSegments; int(got) != remote {
 			t.Fatalf("%d remote segments, want %d", got, remote)
 		}
 		expectFrom(t, p, 0, append([]string{"a"}, behind...)...)
@@ -233,7 +233,7 @@ func TestGapSurvivesTakeovers(t *testing.T) {
 	first := incarnation(t, m, "/v/0")
 	p := first.create()
 	put(t, p, keyed(0, 1000, "a=a"))
-	testutil.Must(t, recovery.NoteGap(m, p.log.Path(), "t"))
+	testutil.Must(t, recovery.NoteGap(m, p.Path(), "t"))
 	second := incarnation(t, m, "/v/1")
 	p, _ = second.takeOver(first.dir(), 1)
 	third := incarnation(t, m, "/v/2")
@@ -259,7 +259,7 @@ func TestLossBesideAGapIsReported(t *testing.T) {
 	testutil.Must(t, roll(p, 1000))
 	put(t, p, records("c"))
 	h.stop()
-	testutil.Must(t, os.Remove(layout.SegmentFile(p.log.Path(), first, layout.LogSuffix)))
+	testutil.Must(t, os.Remove(layout.SegmentFile(p.Path(), first, layout.LogSuffix)))
 	h.open()
 	p = h.partition("t")
 	expect(t, p, "a", "c")
@@ -276,7 +276,7 @@ func TestLogOpensWithoutItsListOfGaps(t *testing.T) {
 	h.noteGap(p)
 	putBehindGap(t, h.partition("t"), records("b"))
 	h.stop()
-	testutil.Must(t, vfs.OS.Remove(filepath.Join(p.log.Path(), recovery.GapsName)))
+	testutil.Must(t, vfs.OS.Remove(filepath.Join(p.Path(), recovery.GapsName)))
 	for _, reported := range []int64{1, 0} {
 		h.open()
 		expect(t, h.partition("t"), "a", "b")
@@ -294,13 +294,13 @@ func TestOnlyAForcedPromotionLeavesAGap(t *testing.T) {
 		p := h.newCopy()
 		copyIn(t, p, placed(0, 0, records("a")), placed(1<<50, 1, produced(1, 0, 0, true, "open")))
 		if forced {
-			testutil.Must(t, p.ForcePromotion())
+			testutil.Must(t, p.Mirrored().ForcePromotion())
 		}
-		testutil.Must(t, p.Promote())
+		testutil.Must(t, p.Mirrored().Promote())
 		h.crash()
 		p = h.partition("t")
 		const end = 1<<50 + 2
-		if p.HighWatermark() != end || p.InRange(end+50) != forced {
+		if p.HighWatermark() != end || p.Reader().InRange(end+50) != forced {
 			t.Fatalf("forced: %v; the log ends at %d", forced, p.HighWatermark())
 		}
 		if offset := put(t, p, records("new")).BaseOffset; (offset > end) != forced {

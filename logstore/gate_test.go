@@ -34,8 +34,8 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 	h.s.segments.AddDevice(1)
 	h.s.segments.AddDevice(2)
 	p, healthy := h.partition("a"), h.partition("b", func(c *Config) { c.SegmentBytes = 100 })
-	if p.Dir() != "/data" || healthy.Dir() != "/healthy" {
-		t.Fatalf("the partitions are in %s and %s", p.Dir(), healthy.Dir())
+	if p.Dir().Path != "/data" || healthy.Dir().Path != "/healthy" {
+		t.Fatalf("the partitions are in %s and %s", p.Dir().Path, healthy.Dir().Path)
 	}
 	put(t, p, records("before"))
 	frozen.Store(true)
@@ -48,11 +48,11 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 		})
 	}
 	testutil.Eventually(t, func() error {
-		if n := p.log.Dir().BlockingAppends(); n < locallog.MaxBlockingAppends {
+		if n := p.Dir().BlockingAppends(); n < locallog.MaxBlockingAppends {
 			return fmt.Errorf("%d appends have begun", n)
 		}
-		if locallog.ForTests(&p.log).Append.TryLock() {
-			locallog.ForTests(&p.log).Append.Unlock() // +checklocksforce: checklocks does not know TryLock
+		if locallog.ForTests(&p.Log).Append.TryLock() {
+			locallog.ForTests(&p.Log).Append.Unlock() // +checklocksforce: checklocks does not know TryLock
 			return errors.New("no append holds the lock")
 		}
 		return nil
@@ -62,10 +62,10 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 	if _, err := p.TryAppend(records("refused"), AppendOptions{}); !errors.Is(err, ErrStalled) {
 		t.Errorf("one append too many: %v", err)
 	}
-	if _, err := p.TryProducers(); !errors.Is(err, ErrStalled) {
+	if _, err := p.Producers().TryList(); !errors.Is(err, ErrStalled) {
 		t.Errorf("TryProducers: %v", err)
 	}
-	if _, _, err := p.OffsetForTimestamp(t.Context(), 0, ReadUncommitted); !errors.Is(err, ErrStalled) {
+	if _, _, err := p.Reader().OffsetForTimestamp(t.Context(), 0, ReadUncommitted); !errors.Is(err, ErrStalled) {
 		t.Errorf("lookup by time: %v", err)
 	}
 	if epoch, end := p.EndOffsetForEpoch(0); epoch != 0 || end != 1 {

@@ -136,10 +136,10 @@ func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 	p.SetConfig(c)
 	err := d.Sync()
 	if err == nil {
-		t := d.opener.Task(&p.log, path)
+		t := d.opener.Task(&p.Log, path)
 		t.Arriving = true
 		unpin := d.Pin(path)
-		err = d.opener.Open(&p.log, t)
+		err = d.opener.Open(&p.Log, t)
 		unpin()
 		if t.Stop != nil && d.OnCephFS && s.Shared() { // it was released; a takeover makes a new directory
 			p.recallAtMs.Store(s.upMs() + recallDelayMs)
@@ -153,7 +153,7 @@ func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 	}
 	s.publish(key, p)
 	s.mu.Unlock()
-	if p.log.TopicID != l.TopicID { // its partition.metadata is damaged
+	if p.TopicID != l.TopicID { // its partition.metadata is damaged
 		if p, err = s.claim(p, l.TopicID, c); p == nil {
 			return nil, cmp.Or(err, l.storageError(fmt.Errorf("%s held another topic id and was set aside", from)))
 		}

@@ -21,7 +21,7 @@ func TestIndexEntryInsideTheLastBatchIsNotBelieved(t *testing.T) {
 			put(t, p, records(value))
 		}
 		read := func(offset int64, maxBytes int) []byte {
-			s, err := p.Read(offset, maxBytes, true, ReadUncommitted)
+			s, err := readAt(p, offset, maxBytes, true, ReadUncommitted)
 			if err != nil {
 				t.Fatalf("entry at byte %d, offset %d: %v", position, offset, err)
 			}
@@ -29,7 +29,7 @@ func TestIndexEntryInsideTheLastBatchIsNotBelieved(t *testing.T) {
 			return bytes.Clone(s.Mem)
 		}
 		want := read(0, 3*size)
-		dir := p.log.Path()
+		dir := p.Path()
 		h.stop()
 
 		entry := index.OffsetEntry{RelativeOffset: 2, Position: int32(position)}

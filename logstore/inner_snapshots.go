@@ -23,7 +23,7 @@ const (
 func (s *Store) snapshotLimitBytes() int64 {
 	total := int64(0)
 	for _, p := range s.All() {
-		total += p.log.BytesSinceSnapshot()
+		total += p.BytesSinceSnapshot()
 	}
 	if total > snapshotBacklogBytes {
 		return snapshotSoonerBytes
@@ -41,14 +41,14 @@ func (s *Store) writeInnerSnapshots(bytes int64) {
 		if s.shared.stopping() {
 			return
 		}
-		if p.log.BytesSinceSnapshot() <= bytes || p.Err() != nil {
+		if p.BytesSinceSnapshot() <= bytes || p.Err() != nil {
 			continue
 		}
-		edit := p.log.BeginEditAnyway() // the directory keeps its name meanwhile
-		err := checkpointer.WriteInnerSnapshot(&p.log)
+		edit := p.BeginEditAnyway() // the directory keeps its name meanwhile
+		err := checkpointer.WriteInnerSnapshot(&p.Log)
 		edit.End()
 		if err != nil && s.fence.Err() == nil {
-			s.shared.warnings.Warn(p.log.Logger(), "producer snapshot not written; a takeover reads more", "error", err)
+			s.shared.warnings.Warn(p.Logger(), "producer snapshot not written; a takeover reads more", "error", err)
 		}
 	}
 }

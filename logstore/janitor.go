@@ -15,7 +15,7 @@ func newJanitor(s *Store) *janitor.Janitor[*locallog.Log] {
 			if err := checkpointer.WriteSeals(l); err != nil {
 				l.Logger().Warn("cannot write the indexes of a sealed segment; retrying at the next checkpoint", "error", err)
 			}
-			s.compactor.Rolled(&partitionOf(l).compaction)
+			s.compactor.Rolled(&partitionOf(l).Compaction)
 		},
 		Each:      pacedSeals,
 		MakeSpare: (*locallog.Log).MakeSpare,
@@ -53,16 +53,16 @@ func (s *Store) applyRetention() {
 	}
 	trim.Check(logs, nowMs, pacedSeals)
 	for _, p := range s.All() {
-		p.evictor.Check(nowMs)
-		trim.RecordLoss(&p.log)
+		p.Tier.Check(nowMs)
+		trim.RecordLoss(&p.Log)
 	}
 }
 
 // rewriteIndexes writes the files of the indexes that were rebuilt in memory.
 func (s *Store) rewriteIndexes() {
 	for _, p := range s.All() {
-		if err := checkpointer.RewriteIndexes(&p.log); err != nil {
-			p.log.Logger().Warn("rebuilt index not written; it is used from memory", "error", err)
+		if err := checkpointer.RewriteIndexes(&p.Log); err != nil {
+			p.Logger().Warn("rebuilt index not written; it is used from memory", "error", err)
 		}
 	}
 }
@@ -79,8 +79,8 @@ func (s *Store) giveBackAhead(full bool) {
 		return
 	}
 	for _, p := range s.All() {
-		if err := p.log.FreePreallocated(full); err != nil {
-			p.log.Logger().Warn("cannot free preallocated space", "error", err)
+		if err := p.FreePreallocated(full); err != nil {
+			p.Logger().Warn("cannot free preallocated space", "error", err)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func TestRetentionRunsBesideEndlessRolls(t *testing.T) {
 	var rolls atomic.Int64
 	starved := make(chan bool, 1)
 	fillSegment := func(p *Partition) {
-		r, err := p.Append(records(strings.Repeat("x", 120)), AppendOptions{})
+		r, err := p.AppendRecords(records(strings.Repeat("x", 120)), AppendOptions{})
 		if err == nil && p == retained {
 			err = awaitAppend(p, r)
 		}

@@ -77,7 +77,7 @@ func TestNoLockIsHeldAcrossACommit(t *testing.T) {
 			}
 			for round := range int64(rounds) {
 				for _, p := range parts {
-					r, err := p.Append(records(value), AppendOptions{})
+					r, err := p.AppendRecords(records(value), AppendOptions{})
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -88,7 +88,7 @@ func TestNoLockIsHeldAcrossACommit(t *testing.T) {
 					if p.HighWatermark() != 1 || p.LastStableOffset() != 1 || p.LogEndOffset() != round+2 {
 						t.Fatalf("high watermark %d, stable %d, end %d", p.HighWatermark(), p.LastStableOffset(), p.LogEndOffset())
 					}
-					s, err := p.Read(0, 1<<20, true, ReadUncommitted)
+					s, err := readAt(p, 0, 1<<20, true, ReadUncommitted)
 					if err != nil || s.Len == 0 {
 						t.Fatalf("%d bytes: %v", s.Len, err)
 					}
@@ -183,7 +183,7 @@ func (b *committed) appendAll(t testing.TB) {
 	b.left.Store(int64(len(b.parts)))
 	for i, p := range b.parts {
 		batch.View(b.batches[i]).SetBaseOffset(0)
-		r, err := p.Append(b.batches[i], AppendOptions{})
+		r, err := p.AppendRecords(b.batches[i], AppendOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -220,12 +220,12 @@ func TestStopLeavesNoJournal(t *testing.T) {
 	for i := range 10 {
 		put(t, p, records(fmt.Sprint(i)))
 	}
-	if j, l := journalSyncs.Load(), logSyncs.Load(); j != 10 || l != 0 || p.DurableOffset() != 10 || p.log.Synced() != 0 {
-		t.Errorf("%d syncs of the journal, %d of the log; durable %d, in its own file %d", j, l, p.DurableOffset(), p.log.Synced())
+	if j, l := journalSyncs.Load(), logSyncs.Load(); j != 10 || l != 0 || p.DurableOffset() != 10 || p.Synced() != 0 {
+		t.Errorf("%d syncs of the journal, %d of the log; durable %d, in its own file %d", j, l, p.DurableOffset(), p.Synced())
 	}
 	h.s.checkpoint()
-	if p.log.Synced() != 10 || p.log.Progress.RecoveryPoint.Load() != 10 {
-		t.Errorf("after a checkpoint: synced %d, recovery point %d", p.log.Synced(), p.log.Progress.RecoveryPoint.Load())
+	if p.Synced() != 10 || p.Progress.RecoveryPoint.Load() != 10 {
+		t.Errorf("after a checkpoint: synced %d, recovery point %d", p.Synced(), p.Progress.RecoveryPoint.Load())
 	}
 	if !exists() {
 		t.Error("no journal while it runs")
@@ -255,14 +255,14 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	})
 	p := h.partition("t", func(c *Config) { c.FlushMessages = 1 << 60 }) // commits when it is told to
 	add := func() {
-		if _, err := p.Append(records("x"), AppendOptions{}); err != nil {
+		if _, err := p.AppendRecords(records("x"), AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	j := h.s.dirs[0].Commits
 	ask := func() commit.Pending {
 		var c commit.Commit
-		pending := p.log.Commits().Log().Pending(j, &c)
+		pending := p.Commits().Log().Pending(j, &c)
 		if pending == commit.Batches {
 			c.Pieces[0].Segment.Release()
 		}
@@ -270,11 +270,11 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	}
 	add()
 	h.s.checkpoint()
-	p.log.Sync()
+	p.Sync()
 	if err := roll(p, h.s.nowMs()); err != nil {
 		t.Error(err)
 	}
-	if err := checkpointer.WriteSeals(&p.log); err != nil { // it syncs the directory, too
+	if err := checkpointer.WriteSeals(&p.Log); err != nil { // it syncs the directory, too
 		t.Fatal(err)
 	}
 	if got := ask(); got != commit.Files {
@@ -282,7 +282,7 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	}
 	holding.Store(true)
 	var work sync.WaitGroup
-	work.Go(p.log.Sync)
+	work.Go(p.Sync)
 	<-began
 	if got := ask(); got != commit.Files {
 		t.Errorf("while the directory is synced, nothing appended: %d", got)
@@ -306,7 +306,7 @@ func TestMarksAloneFillTheJournal(t *testing.T) {
 	put(t, p, records("x"))
 	j := h.s.dirs[0].Commits
 	for range 3 * smallJournal / journal.Alignment {
-		if err := j.Forget(0, p.log.Commits()); err != nil {
+		if err := j.Forget(0, p.Commits()); err != nil {
 			t.Fatal(err)
 		}
 		awaitWriteBack(t, j)
@@ -344,7 +344,7 @@ func TestJournalIsRemoved(t *testing.T) {
 			for n := 1; ; n++ {
 				want = append(want, fmt.Sprint(n))
 				put(t, p, records(want[n]))
-				if n == 1 && half == 0 && p.log.Synced() < 2 {
+				if n == 1 && half == 0 && p.Synced() < 2 {
 					t.Error("acknowledged by a block in a file without a name, and the log is not synced")
 				}
 				clone, err := m.Clone(nil)
@@ -353,7 +353,7 @@ func TestJournalIsRemoved(t *testing.T) {
 				expectOfClone(t, clone, "t", want...)
 				awaitWriteBack(t, j)
 				if now := j.Status(); now.State == commit.Ready && now.ID != id {
-					if idle.log.Synced() != 1 {
+					if idle.Synced() != 1 {
 						t.Error("the old journal is given up and has the only durable copy of a record")
 					}
 					expectOfSynced(t, m, "idle", "kept")
@@ -410,7 +410,7 @@ func TestStopOfADeadJournal(t *testing.T) {
 		put(t, p, records("0"))
 		j := h.s.dirs[0].Commits
 		broken.Store(true)
-		if err := j.Forget(0, p.log.Commits()); !errors.Is(err, errBroken) {
+		if err := j.Forget(0, p.Commits()); !errors.Is(err, errBroken) {
 			t.Fatalf("a mark: %v", err)
 		}
 		if err := j.Stop(true); !errors.Is(err, errBroken) || !strings.Contains(err.Error(), "/data") { // before anything is written back
@@ -475,8 +475,8 @@ func TestStreamsStayOutOfTheJournal(t *testing.T) {
 	for range 5 {
 		put(t, p, records(strings.Repeat("v", 3*policy.MaxEntryBytes)))
 	}
-	if put(t, p, records("small")); p.log.Synced() != p.LogEndOffset() {
-		t.Errorf("its files have %d of %d records", p.log.Synced(), p.LogEndOffset())
+	if put(t, p, records("small")); p.Synced() != p.LogEndOffset() {
+		t.Errorf("its files have %d of %d records", p.Synced(), p.LogEndOffset())
 	}
 }
 
@@ -492,19 +492,19 @@ func TestNoSyncSucceedsAfterOneThatFailed(t *testing.T) {
 		return nil
 	}).partition("a")
 	put(t, p, records("in the file"))
-	p.log.Sync()
+	p.Sync()
 	put(t, p, records("in the journal"))
 	failing.Store(true)
 	for turn := range 2 {
-		if err := locallog.ForTests(&p.log).End.Sync().Err; !errors.Is(err, syscall.EIO) || p.log.Synced() != 1 {
-			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.log.Synced())
+		if err := locallog.ForTests(&p.Log).End.Sync().Err; !errors.Is(err, syscall.EIO) || p.Synced() != 1 {
+			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.Synced())
 		}
 	}
-	p.log.Sync()
+	p.Sync()
 	testutil.Eventually(t, p.Err)
 	put(t, p, records("after"))
-	if p.log.Sync(); p.log.Synced() != 3 {
-		t.Errorf("%d of 3 records are synced after the recovery: %v", p.log.Synced(), p.Err())
+	if p.Sync(); p.Synced() != 3 {
+		t.Errorf("%d of 3 records are synced after the recovery: %v", p.Synced(), p.Err())
 	}
 	expect(t, p, "in the file", "in the journal", "after")
 }

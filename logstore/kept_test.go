@@ -37,10 +37,10 @@ func TestJournalOfABrokenPartition(t *testing.T) {
 		h.makeJournals()
 		for _, topic := range []string{"broken", "well"} {
 			put(t, h.partition(topic), records("0"))
-			h.partition(topic).log.Sync()
+			h.partition(topic).Sync()
 			put(t, h.partition(topic), records("1"))
-			if p := h.partition(topic); p.log.Synced() != 1 {
-				t.Fatalf("%s is synced up to %d: the test proves nothing", topic, p.log.Synced())
+			if p := h.partition(topic); p.Synced() != 1 {
+				t.Fatalf("%s is synced up to %d: the test proves nothing", topic, p.Synced())
 			}
 		}
 		clone, err := m.Clone(nil) // nothing survives that was not synced
@@ -75,7 +75,7 @@ func TestJournalOfABrokenPartition(t *testing.T) {
 			t.Fatal(err)
 		}
 		settled(p)
-		if p.Dir() != "/more" {
+		if p.Dir().Path != "/more" {
 			t.Errorf("not moved:\n%s", h.logs)
 		}
 		failing.Store(false)
@@ -116,14 +116,14 @@ func TestHalfIsNotReusedWhileItIsNeeded(t *testing.T) {
 	h.makeJournals()
 	bad, well := h.partition("bad"), h.partition("well")
 	put(t, bad, records("0"))
-	bad.log.Sync()
+	bad.Sync()
 	failing.Store(true)
 	want := []string{"0", "1", "2"}
 	for _, value := range want[1:] {
 		put(t, bad, records(value))
 	}
-	if bad.log.Synced() != 1 || bad.log.Durable() != 3 {
-		t.Fatalf("synced up to %d, durable up to %d: the test proves nothing", bad.log.Synced(), bad.log.Durable())
+	if bad.Synced() != 1 || bad.DurableOffset() != 3 {
+		t.Fatalf("synced up to %d, durable up to %d: the test proves nothing", bad.Synced(), bad.DurableOffset())
 	}
 	j := h.s.dirs[0].Commits
 	for i := range 5 * smallJournal / journal.Alignment { // more than both halves hold

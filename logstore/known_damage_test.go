@@ -31,13 +31,13 @@ func writePayments(t *testing.T, p *Partition, count int) {
 	for range count {
 		await(t, p, put(t, p, bytes.Clone(payment)).LastOffset+1)
 	}
-	testutil.Must(t, checkpointer.WriteSeals(&p.log))
+	testutil.Must(t, checkpointer.WriteSeals(&p.Log))
 }
 
 // flipBits changes the byte at a position of a segment. A second call undoes that.
 func flipBits(t *testing.T, p *Partition, base, at int64) {
 	t.Helper()
-	f, err := p.store.options.FS.OpenFile(layout.SegmentFile(p.log.Path(), base, layout.LogSuffix), 0)
+	f, err := p.store.options.FS.OpenFile(layout.SegmentFile(p.Path(), base, layout.LogSuffix), 0)
 	testutil.Must(t, err)
 	b := make([]byte, 1)
 	_, err = f.ReadAt(b, at)
@@ -53,9 +53,9 @@ func mustRefuseOnly(t *testing.T, p *Partition, want ...int64) {
 	for _, maxBytes := range []int{1, int(5 * paymentBytes / 2), 1 << 20} {
 		var refused []int64
 		for offset := p.LogStartOffset(); offset < p.HighWatermark(); offset++ {
-			s, err := p.ReadNoWait(offset, maxBytes, true, ReadUncommitted)
+			s, err := readNoWait(p, offset, maxBytes, true, ReadUncommitted)
 			if errors.Is(err, ErrWouldBlock) {
-				s, err = p.Read(offset, maxBytes, true, ReadUncommitted)
+				s, err = readAt(p, offset, maxBytes, true, ReadUncommitted)
 			}
 			if errors.Is(err, ErrCorruptMessage) {
 				refused = append(refused, offset)
@@ -80,7 +80,7 @@ func mustRefuseOnly(t *testing.T, p *Partition, want ...int64) {
 }
 
 func hasDamageFile(p *Partition) bool {
-	_, err := p.store.options.FS.Stat(filepath.Join(p.log.Path(), recovery.DamageName))
+	_, err := p.store.options.FS.Stat(filepath.Join(p.Path(), recovery.DamageName))
 	return err == nil
 }
 
@@ -110,12 +110,12 @@ func TestKnownDamageIsNotServed(t *testing.T) {
 				}
 			}
 			check(6, 8)
-			p.log.CloseIdle(false)
-			p.log.CloseIdle(false)
+			p.CloseIdle(false)
+			p.CloseIdle(false)
 			check(6, 8)
-			other := map[string]string{"/a": "/b", "/b": "/a"}[p.Dir()]
+			other := map[string]string{"/a": "/b", "/b": "/a"}[p.Dir().Path]
 			testutil.Must(t, h.s.MoveTo("t", 0, other))
-			testutil.Await(t, "the move", func() bool { return p.Dir() == other })
+			testutil.Await(t, "the move", func() bool { return p.Dir().Path == other })
 			check(6, 8)
 			h.crash()
 			check(6, 8)
@@ -178,7 +178,7 @@ func TestCompactionReportsDamage(t *testing.T) {
 	h := start(t, func(o *Options) { o.Cleaner = byHand })
 	p := h.partition("t", fivePayments, func(c *Config) { c.CleanupDelete = false })
 	writePayments(t, p, 17)
-	settings := p.Config()
+	settings := *p.Config()
 	settings.CleanupCompact = true
 	p.SetConfig(settings)
 	flipBits(t, p, 5, 4*paymentBytes+75)
@@ -208,7 +208,7 @@ func TestDamageFileFormat1(t *testing.T) {
 	writePayments(t, p, 7)
 	h.stop()
 	flipBits(t, p, 0, 2*paymentBytes+75)
-	name := filepath.Join(p.log.Path(), recovery.DamageName)
+	name := filepath.Join(p.Path(), recovery.DamageName)
 	testutil.Must(t, os.WriteFile(name, golden, 0o600))
 	h.open()
 	mustRefuseOnly(t, h.partition("t", fivePayments), 2)

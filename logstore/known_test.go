@@ -94,7 +94,7 @@ func testMissingDirectory(t *testing.T, unmounted, clean, lost bool) {
 	for _, topic := range topics {
 		p := v.partition(topic)
 		put(t, p, records(topic))
-		if p.Dir() == v.b {
+		if p.Dir().Path == v.b {
 			inB = append(inB, topic)
 		} else {
 			inA = append(inA, topic)
@@ -209,7 +209,7 @@ func TestEmptiedDirectoryIsForgotten(t *testing.T) {
 	for _, topic := range topics {
 		p := v.partition(topic)
 		put(t, p, records(topic))
-		if p.Dir() != v.a {
+		if p.Dir().Path != v.a {
 			moveTo(t, p, v.a)
 		}
 	}
@@ -266,8 +266,8 @@ func TestTopicMadeAnewWhileItsDirectoryIsMissing(t *testing.T) {
 			for i := range 2 {
 				p := v.partition(fmt.Sprint("t", i))
 				put(t, p, records("old"))
-				if p.Dir() == v.b {
-					name = p.Topic()
+				if p.Dir().Path == v.b {
+					name = p.Topic
 				}
 			}
 			if clean {
@@ -311,7 +311,7 @@ func TestMovedMarkWaits(t *testing.T) {
 	v := startVolumes(t)
 	p := v.partition("t")
 	put(t, p, records("x"))
-	if p.Dir() != v.a {
+	if p.Dir().Path != v.a {
 		moveTo(t, p, v.a)
 	}
 	v.stop()
@@ -344,7 +344,7 @@ func TestPartitionInTwoDirectories(t *testing.T) {
 	v := startVolumes(t)
 	p := v.partition("t")
 	put(t, p, records("x"))
-	from, to := p.log.Path(), filepath.Join(map[string]string{v.a: v.b, v.b: v.a}[p.Dir()], "t-0")
+	from, to := p.Path(), filepath.Join(map[string]string{v.a: v.b, v.b: v.a}[p.Dir().Path], "t-0")
 	v.stop()
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 		t.Fatal(err)

@@ -13,15 +13,15 @@ func (s *Store) letGo() {
 	s.lettingGo.Lock()
 	defer s.lettingGo.Unlock()
 	all := s.All()
-	s.segments.SweepMaps(len(all), func(i int) *segment.List { return all[i].log.Segments() })
+	s.segments.SweepMaps(len(all), func(i int) *segment.List { return all[i].Segments() })
 	for _, p := range all {
-		p.log.CloseIdle(false)
+		p.CloseIdle(false)
 	}
 	for _, p := range all {
 		if s.segments.Enough() {
 			break
 		}
-		p.log.CloseIdle(true)
+		p.CloseIdle(true)
 	}
 	s.segments.Settled()
 	s.segments.SweepAfter(sweepAllowance(len(all)))
@@ -36,7 +36,7 @@ func (s *Store) manySealedOpen() bool {
 	all := s.All()
 	left := sweepAllowance(len(all))
 	for _, p := range all {
-		for _, g := range p.log.Segments().All {
+		for _, g := range p.Segments().All {
 			if g.Sealed.Load() && g.HoldsFiles() {
 				left--
 			}

@@ -99,7 +99,7 @@ func withFewDescriptors(t *testing.T) {
 	readAll := func(when string, from int) {
 		t.Helper()
 		for i := from; i < segments; i++ {
-			s, err := p.Read(int64(i), 1, true, ReadCommitted)
+			s, err := readAt(p, int64(i), 1, true, ReadCommitted)
 			if err != nil || s.Len == 0 {
 				t.Fatalf("%s: read of %d: %d bytes, %v", when, i, s.Len, err)
 			}
@@ -110,13 +110,13 @@ func withFewDescriptors(t *testing.T) {
 			t.Fatalf("%s: %d values from %d on", when, len(got), from)
 		}
 		for _, i := range []int{from, (from + segments) / 2, segments - 1} {
-			if found, ok, err := p.OffsetForTimestamp(t.Context(), int64(1000+i), ReadUncommitted); err != nil || !ok || found.Offset != int64(i) {
+			if found, ok, err := p.Reader().OffsetForTimestamp(t.Context(), int64(1000+i), ReadUncommitted); err != nil || !ok || found.Offset != int64(i) {
 				t.Fatalf("%s: record %d by its time: %+v %v %v", when, i, found, ok, err)
 			}
 		}
 	}
 	readAll("written", 0)
-	pinned, err := p.Read(5, 1, true, ReadCommitted)
+	pinned, err := readAt(p, 5, 1, true, ReadCommitted)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,18 +146,18 @@ func withFewDescriptors(t *testing.T) {
 	}
 	look("retention")
 	readAll("after retention", segments/3)
-	if n := len(p.log.Segments().All); n != segments-segments/3 {
+	if n := len(p.Segments().All); n != segments-segments/3 {
 		t.Errorf("%d segments after retention", n)
 	}
-	compacted := *p.log.Config()
+	compacted := *p.Config()
 	compacted.CleanupCompact, compacted.CleanupDelete, compacted.SegmentBytes = true, false, 1<<20
 	p.SetConfig(compacted)
 	for h.s.compactor.CleanDirtiest() {
 	}
 	look("compaction")
-	if n := len(p.log.Segments().All); n != 2 {
-		plan, ok := h.s.compactor.Plan(&p.compaction)
-		t.Errorf("%d segments after compaction, %+v %v, synced %d of %d: %s", n, plan, ok, p.log.Synced(), p.LogEndOffset(), h.logs)
+	if n := len(p.Segments().All); n != 2 {
+		plan, ok := h.s.compactor.Plan(&p.Compaction)
+		t.Errorf("%d segments after compaction, %+v %v, synced %d of %d: %s", n, plan, ok, p.Synced(), p.LogEndOffset(), h.logs)
 	}
 	var want []string
 	for i := segments - keys - 1; i < segments; i++ { // the active segment is not compacted
@@ -199,24 +199,24 @@ func TestLetGoBesideCompaction(t *testing.T) {
 	now := h.s.nowMs()
 	for i := range 20 {
 		ms := now
-		if p.log.Segments().Active().BaseOffset == 0 {
+		if p.Segments().Active().BaseOffset == 0 {
 			ms = now - 2*3600_000
 		}
 		put(t, p, keyed(batch.None, ms, fmt.Sprint("k=", i)))
 	}
-	if err := checkpointer.WriteSeals(&p.log); err != nil {
+	if err := checkpointer.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := p.DeleteRecords(1); err != nil { // within the first segment: a round looks up where it begins
 		t.Fatal(err)
 	}
-	second := p.log.Segments().All[1].BaseOffset
+	second := p.Segments().All[1].BaseOffset
 	if second < 2 {
 		t.Fatalf("the second segment begins at %d", second)
 	}
 	h.partition("t", config(3600_000))
 	armed.Store(true)
-	plan, ok := h.s.compactor.Plan(&p.compaction)
+	plan, ok := h.s.compactor.Plan(&p.Compaction)
 	if armed.Load() || !ok || plan.UncleanableOffset > second {
 		t.Errorf("armed %v, %+v %v: what lies behind offset %d may not be touched yet", armed.Load(), plan, ok, second)
 	}
@@ -226,7 +226,7 @@ func TestLetGoBesideCompaction(t *testing.T) {
 		t.Fatalf("read %v", got)
 	}
 	armed.Store(true)
-	if !h.s.compactor.CleanDirtiest() || armed.Load() || len(p.log.Segments().All) != 2 {
-		t.Errorf("armed %v, %d segments after a round: %s", armed.Load(), len(p.log.Segments().All), h.logs)
+	if !h.s.compactor.CleanDirtiest() || armed.Load() || len(p.Segments().All) != 2 {
+		t.Errorf("armed %v, %d segments after a round: %s", armed.Load(), len(p.Segments().All), h.logs)
 	}
 }

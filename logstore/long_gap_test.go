@@ -14,7 +14,7 @@ func startWithGap(t *testing.T, offsets int64) *harness {
 	h := start(t, inMemory(t))
 	p := h.partition("t")
 	put(t, p, records("before"))
-	dir := p.log.Path()
+	dir := p.Path()
 	h.stop()
 	active := layout.SegmentFile(dir, 1+offsets, layout.LogSuffix)
 	succeed(t, vfs.WriteFileAtomic(h.o.FS, active, dir, nil))
@@ -46,7 +46,7 @@ func TestAbsurdGapDoesNotFillTheDisk(t *testing.T) {
 	t.Parallel()
 	h := startWithGap(t, 1<<62)
 	p := h.partition("t")
-	if segments := len(p.log.Segments().All); segments != 3 || h.s.Losses().Gaps != 1 {
+	if segments := len(p.Segments().All); segments != 3 || h.s.Losses().Gaps != 1 {
 		t.Errorf("%d segments and %d gaps", segments, h.s.Losses().Gaps)
 	}
 	put(t, p, records("after"))

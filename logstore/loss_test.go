@@ -23,7 +23,7 @@ func batchesOf(t testing.TB, p *Partition, offset int64) (all []batch.View) {
 	t.Helper()
 	for offset < p.LogEndOffset() {
 		// Segment by segment and without Read, which may pass over batches that have no records.
-		list := p.log.Segments()
+		list := p.Segments()
 		i := max(list.Find(offset), 0)
 		log := contentOf(t, p.store.fs, list.All[i].Path(layout.LogSuffix))[:list.All[i].SizeBytes.Load()]
 		for len(log) > 0 {
@@ -141,8 +141,8 @@ func (l loss) fill(t testing.TB, h *harness) (dir string) {
 		put(t, p, produced(7, 0, int32(i), false, fmt.Sprint(i)))
 		awaitWriteBack(t, p.logDir().Commits) // a full journal would be passed by
 	}
-	succeed(t, checkpointer.WriteSeals(&p.log))
-	return p.log.Path()
+	succeed(t, checkpointer.WriteSeals(&p.Log))
+	return p.Path()
 }
 
 // check compares the log with what must be left of it.
@@ -158,12 +158,12 @@ func (l loss) check(t testing.TB, p *Partition, setAside []byte) error {
 		return fmt.Errorf("the log holds %v and ends at %d, want %v", got, p.HighWatermark(), want)
 	}
 	for offset := max(l.from, p.LogStartOffset()); offset < l.to; offset++ {
-		s, err := p.Read(offset, 1<<20, true, ReadCommitted)
+		s, err := readAt(p, offset, 1<<20, true, ReadCommitted)
 		if s.Release(); err != nil || s.Len == 0 {
 			return fmt.Errorf("a consumer is stuck at offset %d: %v", offset, err)
 		}
 	}
-	if setAside != nil && !slices.ContainsFunc(filesMatching(t, p.store.fs, p.log.Path(), "*.damaged"), func(name string) bool {
+	if setAside != nil && !slices.ContainsFunc(filesMatching(t, p.store.fs, p.Path(), "*.damaged"), func(name string) bool {
 		return bytes.Equal(contentOf(t, p.store.fs, name), setAside)
 	}) {
 		return errors.New("the bytes that were cut are in no file")
@@ -275,7 +275,7 @@ func exploreLoss(l loss) func(t *testing.T, x *explorer) {
 		}
 		x.armed.Store(true)
 		h.open()
-		succeed(t, checkpointer.WriteSeals(&h.partition("t").log))
+		succeed(t, checkpointer.WriteSeals(&h.partition("t").Log))
 		x.disarm()
 	}
 }
@@ -309,7 +309,7 @@ func TestTransactionsAcrossAGap(t *testing.T) {
 		put(t, p, produced(0, 0, 1, true, "next"))
 		endTxn(t, p, 0, 0, true)
 		endTxn(t, p, 2, 0, true)
-		succeed(t, checkpointer.WriteSeals(&p.log))
+		succeed(t, checkpointer.WriteSeals(&p.Log))
 		h.kill()
 		tc.do(t, m, "/data/t-0")
 		withoutSnapshots := func() { h.kill(); removeMatching(t, m, "/data/t-0", "*.snapshot"); h.open() }
@@ -358,11 +358,11 @@ func TestGapsOfCompaction(t *testing.T) {
 		for i := range 40 {
 			put(t, p, keyed(batch.None, 1000, fmt.Sprint("k", i%25, "=", i)))
 		}
-		succeed(t, checkpointer.WriteSeals(&p.log))
+		succeed(t, checkpointer.WriteSeals(&p.Log))
 		if !cleanNow(t, p) {
 			t.Fatal("nothing was cleaned")
 		}
-		second := filepath.Base(p.log.Segments().All[1].Path(".*"))
+		second := filepath.Base(p.Segments().All[1].Path(".*"))
 		h.crash()
 		h.restart()
 		if h.stop(); strings.Contains(h.logs.String(), "level=ERROR") {
@@ -469,7 +469,7 @@ func TestSealedSegmentCutInsideABatchIsReported(t *testing.T) {
 	for range 7 {
 		put(t, p, records("a"))
 	}
-	file := layout.SegmentFile(p.log.Path(), 3, layout.LogSuffix)
+	file := layout.SegmentFile(p.Path(), 3, layout.LogSuffix)
 	h.stop()
 	succeed(t, os.Truncate(file, size+10))
 	h.open()

@@ -25,7 +25,7 @@ func TestLostStartIsNotedAcrossBrokers(t *testing.T) {
 	var h history
 	h.write(t, p, 42)
 	h.deleteRecords(t, p, 3)
-	want := []checkpoint.LostRange{{From: 3, To: p.log.Segments().All[1].BaseOffset}}
+	want := []checkpoint.LostRange{{From: 3, To: p.Segments().All[1].BaseOffset}}
 	a.release(b, 1)
 
 	incoming := filepath.Join(b.dir(), layout.IncomingName)
@@ -53,7 +53,7 @@ func TestLostStartIsNotedOnceThereIsRoom(t *testing.T) {
 	for range 12 {
 		put(t, p, records("x"))
 	}
-	want := []checkpoint.LostRange{{To: p.log.Segments().All[1].BaseOffset}}
+	want := []checkpoint.LostRange{{To: p.Segments().All[1].BaseOffset}}
 	testutil.Must(t, h.s.Close(t.Context()))
 	testutil.Must(t, m.Remove(layout.SegmentFile("/data/a-0", 0, layout.LogSuffix)))
 	full.Store(true)
@@ -74,9 +74,9 @@ func lostStartFixture(t *testing.T, p *Partition) checkpoint.LostRange {
 	t.Helper()
 	var h history
 	h.write(t, p, 42)
-	all := p.log.Segments().All
+	all := p.Segments().All
 	advanceStart(p, all[1].BaseOffset)
-	testutil.Must(t, trim.Apply(&p.log, p.store.nowMs(), true))
+	testutil.Must(t, trim.Apply(&p.Log, p.store.nowMs(), true))
 	return checkpoint.LostRange{From: all[1].BaseOffset, To: all[2].BaseOffset}
 }
 
@@ -112,7 +112,7 @@ func TestLostStartOutlivesAFullDisk(t *testing.T) {
 	p := a.create()
 	want := lostStartFixture(t, p)
 	a.stop()
-	loseSegment(t, m, p.log.Path(), want.From)
+	loseSegment(t, m, p.Path(), want.From)
 	a.open()
 	for range 3 {
 		a.restart()
@@ -134,7 +134,7 @@ func TestStartWithoutARecordCountsAsLost(t *testing.T) {
 	expectLostRanges(t, h.create())
 
 	h.stop()
-	loseSegment(t, m, p.log.Path(), lost.From)
+	loseSegment(t, m, p.Path(), lost.From)
 	for _, name := range []string{layout.InventoryName, layout.RecoveryPointName, layout.LogStartName} {
 		testutil.Must(t, m.Remove(filepath.Join("/data", name)))
 	}
@@ -148,10 +148,10 @@ func TestStartThatIsLostWhileSetAside(t *testing.T) {
 	h := start(t, func(o *Options) { o.Dirs, o.FS = []string{"/data"}, m })
 	p := h.create()
 	want := lostStartFixture(t, p)
-	testutil.Must(t, h.s.SetAside(p.log.Topic, p.log.TopicID, p.log.Partition))
+	testutil.Must(t, h.s.SetAside(p.Topic, p.TopicID, p.ID))
 	expectLostRanges(t, h.create())
 
-	testutil.Must(t, h.s.SetAside(p.log.Topic, p.log.TopicID, p.log.Partition))
+	testutil.Must(t, h.s.SetAside(p.Topic, p.TopicID, p.ID))
 	loseSegment(t, m, filesOf(t, m, "/data", layout.StrayDirSuffix)[0], want.From)
 	expectLostRanges(t, h.create(), want)
 }
@@ -163,12 +163,12 @@ func TestDirectoryThatIsLostWhileSetAside(t *testing.T) {
 	p := h.create()
 	expectAbsent := func(want ...int32) {
 		t.Helper()
-		if got, err := h.s.Absent(p.log.Topic, p.log.TopicID, 1); err != nil || !slices.Equal(got, want) {
+		if got, err := h.s.Absent(p.Topic, p.TopicID, 1); err != nil || !slices.Equal(got, want) {
 			t.Fatalf("got %v, %v, want %v", got, err, want)
 		}
 	}
 	expectAbsent()
-	testutil.Must(t, h.s.SetAside(p.log.Topic, p.log.TopicID, p.log.Partition))
+	testutil.Must(t, h.s.SetAside(p.Topic, p.TopicID, p.ID))
 	expectAbsent()
 	testutil.Must(t, m.RemoveAll(filesOf(t, m, "/data", layout.StrayDirSuffix)[0]))
 	expectAbsent(0)

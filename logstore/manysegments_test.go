@@ -39,13 +39,13 @@ func manySegments(t *testing.T, h *harness, segments int, logf func(string, ...a
 	}
 	timed("write", func() {
 		for i := range segments {
-			if _, err := p.Append(stamped(int64(1000+i), fmt.Sprintf("%06d", i)), AppendOptions{}); err != nil {
+			if _, err := p.AppendRecords(stamped(int64(1000+i), fmt.Sprintf("%06d", i)), AppendOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
 	})
 	timed("write out", func() { h.s.checkpoint() })
-	if n := len(p.log.Segments().All); n != segments {
+	if n := len(p.Segments().All); n != segments {
 		t.Fatalf("%d segments", n)
 	}
 	descriptors := func() int {
@@ -71,24 +71,24 @@ func manySegments(t *testing.T, h *harness, segments int, logf func(string, ...a
 	timed("1,000 reads", func() {
 		for i := range 1000 {
 			offset := int64(i) * 7919 % int64(segments)
-			s, err := p.Read(offset, 50, true, ReadCommitted)
+			s, err := readAt(p, offset, 50, true, ReadCommitted)
 			if err != nil || s.Len == 0 {
 				t.Fatalf("read of %d: %d bytes, %v", offset, s.Len, err)
 			}
 			s.Release()
-			if _, err := p.AbortedTransactions(offset, offset+1, nil); err != nil {
+			if _, err := p.Reader().Aborted(nil, offset, offset+1, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
 	})
 	timed("the first lookup by time", func() {
 		want := int64(segments - 2)
-		if found, ok, err := p.OffsetForTimestamp(context.Background(), 1000+want, ReadUncommitted); err != nil || !ok || found.Offset != want {
+		if found, ok, err := p.Reader().OffsetForTimestamp(context.Background(), 1000+want, ReadUncommitted); err != nil || !ok || found.Offset != want {
 			t.Fatalf("%+v %v %v", found, ok, err)
 		}
 	})
 	timed("another", func() {
-		if _, ok, err := p.OffsetForTimestamp(context.Background(), 1000, ReadUncommitted); err != nil || !ok {
+		if _, ok, err := p.Reader().OffsetForTimestamp(context.Background(), 1000, ReadUncommitted); err != nil || !ok {
 			t.Fatal(ok, err)
 		}
 	})
@@ -99,7 +99,7 @@ func manySegments(t *testing.T, h *harness, segments int, logf func(string, ...a
 			t.Fatal(err)
 		}
 	})
-	if n := len(p.log.Segments().All); n != segments-segments/2 {
+	if n := len(p.Segments().All); n != segments-segments/2 {
 		t.Fatalf("%d segments", n)
 	}
 	expect0 := fmt.Sprintf("%06d", segments/2)

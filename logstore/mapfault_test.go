@@ -24,7 +24,7 @@ func withSealedIndexes(t *testing.T, n int) (*harness, *Partition) {
 	}
 	p := h.partition("t", config)
 	for i := range n + 1 {
-		if _, err := p.Append(stamped(int64(1000+i), "v"), AppendOptions{}); err != nil {
+		if _, err := p.AppendRecords(stamped(int64(1000+i), "v"), AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -37,7 +37,7 @@ func withSealedIndexes(t *testing.T, n int) (*harness, *Partition) {
 }
 
 func readsBatchAt(p *Partition, offset int64) error {
-	s, err := p.Read(offset, 200, true, ReadUncommitted)
+	s, err := readAt(p, offset, 200, true, ReadUncommitted)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func TestTruncatedIndexIsRebuilt(t *testing.T) {
 			t.Run(suffix+" "+name, func(t *testing.T) {
 				t.Parallel()
 				h, p := withSealedIndexes(t, n)
-				file := layout.SegmentFile(p.log.Path(), 0, suffix)
+				file := layout.SegmentFile(p.Path(), 0, suffix)
 				info, err := os.Stat(file)
 				if err == nil {
 					err = os.Truncate(file, size(info.Size()))
@@ -68,7 +68,7 @@ func TestTruncatedIndexIsRebuilt(t *testing.T) {
 					t.Fatal(err)
 				}
 				if suffix == layout.IndexSuffix {
-					if _, err := p.ReadNoWait(n-2, 200, true, ReadUncommitted); !errors.Is(err, ErrWouldBlock) {
+					if _, err := readNoWait(p, n-2, 200, true, ReadUncommitted); !errors.Is(err, ErrWouldBlock) {
 						t.Errorf("an event loop must leave the rebuild to a worker: %v", err)
 					}
 				}
@@ -77,16 +77,16 @@ func TestTruncatedIndexIsRebuilt(t *testing.T) {
 					if err := readsBatchAt(p, n-2); err != nil {
 						t.Fatal(err)
 					}
-					if at, ok, err := p.OffsetForTimestamp(t.Context(), 1000+n-2, ReadUncommitted); err != nil || !ok || at.Offset != n-2 {
+					if at, ok, err := p.Reader().OffsetForTimestamp(t.Context(), 1000+n-2, ReadUncommitted); err != nil || !ok || at.Offset != n-2 {
 						t.Fatalf("lookup by time: %+v, %v, %v", at, ok, err)
 					}
-					if largest, _, err := p.log.Reader().LargestTimestamp(p.log.Segments().All[0]); err != nil || largest != 1000+n-1 {
+					if largest, _, err := p.Reader().LargestTimestamp(p.Segments().All[0]); err != nil || largest != 1000+n-1 {
 						t.Fatalf("retention would see the timestamp %d, %v", largest, err)
 					}
 				}
 				check()
 				testutil.Eventually(t, func() error {
-					if p.log.Segments().All[0].StaleIndexFiles() {
+					if p.Segments().All[0].StaleIndexFiles() {
 						return errors.New("the rebuilt index is not written")
 					}
 					return nil
@@ -108,7 +108,7 @@ func TestTruncatedLogFailsOnlyItsReads(t *testing.T) {
 	t.Parallel()
 	h := start(t, func(o *Options) { o.FS = unsynced{vfs.OS} })
 	p, other := h.partition("t"), h.partition("other")
-	read := func(offset int64) (Slice, error) { return p.ReadNoWait(offset, 3000, true, ReadUncommitted) }
+	read := func(offset int64) (Slice, error) { return readNoWait(p, offset, 3000, true, ReadUncommitted) }
 	const n = 300 // more than the recent batches, which are found without their headers
 	for i := range n {
 		put(t, p, records(strings.Repeat("v", 1000)))
@@ -117,12 +117,12 @@ func TestTruncatedLogFailsOnlyItsReads(t *testing.T) {
 			s.Release()
 		}
 	}
-	held, err := p.Read(10, 3000, true, ReadUncommitted)
+	held, err := readAt(p, 10, 3000, true, ReadUncommitted)
 	if err != nil || held.Mem == nil || !held.More() {
 		t.Fatalf("%d bytes, %v", held.Len, err)
 	}
 	before, _ := held.AppendMapped(nil)
-	file := layout.SegmentFile(p.log.Path(), 0, layout.LogSuffix)
+	file := layout.SegmentFile(p.Path(), 0, layout.LogSuffix)
 	whole, err := os.ReadFile(file)
 	if err == nil {
 		err = os.Truncate(file, 0)
@@ -136,7 +136,7 @@ func TestTruncatedLogFailsOnlyItsReads(t *testing.T) {
 		} else {
 			s.Release()
 		}
-		if _, err := p.Read(offset, 3000, true, ReadUncommitted); !errors.Is(err, ErrStorage) {
+		if _, err := readAt(p, offset, 3000, true, ReadUncommitted); !errors.Is(err, ErrStorage) {
 			t.Errorf("read of offset %d: %v", offset, err)
 		}
 	}

@@ -31,12 +31,12 @@ func isDuplicate(t *testing.T, p *Partition, id int64, sequence int32) bool {
 func floodUntilRefused(t *testing.T, h *harness, p *Partition, id int64) int64 {
 	t.Helper()
 	for last := id + 10_000; id < last; id++ {
-		_, err := p.Append(produced(id, 0, 0, false, "job"), AppendOptions{})
+		_, err := p.AppendRecords(produced(id, 0, 0, false, "job"), AppendOptions{})
 		if errors.Is(err, ErrNoProducerMemory) {
 			return id
 		}
 		testutil.Must(t, err)
-		p.log.Env.Memory.TrimProducers()
+		p.Env.Memory.TrimProducers()
 	}
 	t.Fatalf("no producer was refused: %+v", h.o.Memory.Producers.Usage())
 	return 0
@@ -80,21 +80,21 @@ func TestProducersThatCannotRetryAreForgotten(t *testing.T) {
 		next = floodUntilRefused(t, h, busy, next)
 		next = floodUntilRefused(t, h, h.partition(fmt.Sprint("jobs", n%3)), next)
 		j.pass(t, h, 14*time.Minute)
-		busy.log.Env.Memory.TrimProducers()
+		busy.Env.Memory.TrimProducers()
 		if !isDuplicate(t, quiet, 4, n) || !isDuplicate(t, busy, 4, n) {
 			t.Fatalf("the steady producer was forgotten in round %d", n)
 		}
 		j.pass(t, h, 2*time.Minute)
-		busy.log.Env.Memory.TrimProducers()
+		busy.Env.Memory.TrimProducers()
 	}
 	evicted := h.o.Memory.Producers.Usage().Evictions
-	if len(quiet.Producers()) != 2 || quiet.LastStableOffset() != 0 || evicted < 2000 {
-		t.Errorf("%d were evicted, leaving %+v", evicted, quiet.Producers())
+	if len(quiet.Producers().List()) != 2 || quiet.LastStableOffset() != 0 || evicted < 2000 {
+		t.Errorf("%d were evicted, leaving %+v", evicted, quiet.Producers().List())
 	}
 	if isDuplicate(t, quiet, 2, 7) || !isDuplicate(t, quiet, 2, 7) {
 		t.Error("a forgotten producer must go on at any sequence")
 	}
-	_, err := quiet.Append(produced(3, 4, 0, true, "fenced"), AppendOptions{Verify: true})
+	_, err := quiet.AppendRecords(produced(3, 4, 0, true, "fenced"), AppendOptions{Verify: true})
 	if !errors.Is(err, ErrUnverified) {
 		t.Errorf("a forgotten producer's transaction does not go to the coordinator: %v", err)
 	}
@@ -107,7 +107,7 @@ func TestOpenTransactionsFillTheShare(t *testing.T) {
 	for id := range int64(60) {
 		put(t, p, produced(id, 0, 0, true, "v"))
 	}
-	_, err := p.Append(produced(60, 0, 0, true, "v"), AppendOptions{})
+	_, err := p.AppendRecords(produced(60, 0, 0, true, "v"), AppendOptions{})
 	if !errors.Is(err, ErrNoProducerMemory) || h.o.Memory.Producers.Usage().Refusals != 1 {
 		t.Fatalf("one more transaction: %v", err)
 	}
@@ -116,7 +116,7 @@ func TestOpenTransactionsFillTheShare(t *testing.T) {
 		t.Error("an idempotent producer has no room")
 	}
 	marker := batch.EndTxnMarker(nil, 0, 0, true, 0, 0)
-	if _, err := p.Append(marker, AppendOptions{Origin: OriginCoordinator}); err != nil {
+	if _, err := p.AppendRecords(marker, AppendOptions{Origin: OriginCoordinator}); err != nil {
 		t.Fatal(err)
 	}
 	put(t, p, produced(60, 0, 0, true, "v"))
@@ -135,7 +135,7 @@ func TestStartWithMoreProducersThanFit(t *testing.T) {
 					j.upMs.Add(1)
 					b := batch.Builder{HasProducer: true, ProducerID: id, Transactional: id < 50}
 					b.Append(j.clockMs.Add(1), nil, nil)
-					if _, err := p.Append(build(&b), AppendOptions{}); err != nil {
+					if _, err := p.AppendRecords(build(&b), AppendOptions{}); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -147,13 +147,13 @@ func TestStartWithMoreProducersThanFit(t *testing.T) {
 			h.open()
 			older, newer := h.partition(topics[0]), h.partition(topics[1])
 			for _, p := range []*Partition{older, newer} {
-				if open := len(p.OpenTransactions()); open != 50 || p.LogEndOffset() != 200 {
+				if open := len(p.Producers().OpenTransactions()); open != 50 || p.LogEndOffset() != 200 {
 					t.Errorf("%d open transactions, %d records", open, p.LogEndOffset())
 				}
 			}
-			known := len(older.Producers()) + len(newer.Producers())
+			known := len(older.Producers().List()) + len(newer.Producers().List())
 			if known != 400 || !isDuplicate(t, newer, 199, 0) || !isDuplicate(t, newer, 196, 0) {
-				t.Errorf("%v: %d producers, %d of them newer", topics, known, len(newer.Producers()))
+				t.Errorf("%v: %d producers, %d of them newer", topics, known, len(newer.Producers().List()))
 			}
 		}
 	}
@@ -174,13 +174,13 @@ func TestProducersAreCountedOnce(t *testing.T) {
 	for id := range int64(50) {
 		put(t, p, produced(id, 0, 0, id == 0, "v"))
 	}
-	p.log.Fail(errors.New("a fault"))
+	p.Fail(errors.New("a fault"))
 	testutil.Await(t, "the recovery", func() bool { return p.Err() == nil })
 	counted("a recovery", 50)
 	if err := h.s.MoveTo("t", 0, "/b"); err != nil {
 		t.Fatal(err)
 	}
-	testutil.Await(t, "the move", func() bool { return p.Dir() == "/b" })
+	testutil.Await(t, "the move", func() bool { return p.Dir().Path == "/b" })
 	counted("a move", 50)
 	h.stop()
 	counted("a stop", 0)
@@ -199,7 +199,7 @@ func TestProducerExpiryIgnoresClockSteps(t *testing.T) {
 		h := start(t, inMemory(t), j.options)
 		known := func() int {
 			h.s.ExpireProducers()
-			return len(h.partition("t").Producers())
+			return len(h.partition("t").Producers().List())
 		}
 		put(t, h.partition("t"), produced(1, 0, 0, false, "v"))
 		j.clockMs.Add(stepMs)
@@ -249,7 +249,7 @@ func TestIndexesFollowTheMemoryLimit(t *testing.T) {
 	for n := range 500 {
 		put(t, p, records(fmt.Sprintf("%05000d", n)))
 	}
-	if entries := p.log.Segments().Active().Writable().Offsets.Len(); entries > 100 {
+	if entries := p.Segments().Active().Writable().Offsets.Len(); entries > 100 {
 		t.Errorf("the index has %d entries", entries)
 	}
 	if got := values(t, p, 333, ReadUncommitted); len(got) != 167 {
@@ -271,14 +271,14 @@ func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 	for n := range int32(200) {
 		put(t, p, produced(1, 0, n, true, "v"))
 		marker := batch.EndTxnMarker(nil, 1, 0, false, 0, 1000)
-		if _, err := p.Append(marker, AppendOptions{Origin: OriginCoordinator}); err != nil {
+		if _, err := p.AppendRecords(marker, AppendOptions{Origin: OriginCoordinator}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	await(t, p, 400)
 	removeFiles := func() {
 		for _, suffix := range []string{layout.TxnIndexSuffix, layout.TxnCopySuffix, layout.SumsSuffix} {
-			if err := h.s.fs.Remove(layout.SegmentFile(p.log.Path(), 0, suffix)); err != nil {
+			if err := h.s.fs.Remove(layout.SegmentFile(p.Path(), 0, suffix)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -287,7 +287,7 @@ func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 	restartWithout := func(pattern string) func() {
 		return func() {
 			h.stop()
-			filesGone(0, 0, pattern).do(t, h.o.FS, p.log.Path())
+			filesGone(0, 0, pattern).do(t, h.o.FS, p.Path())
 			h.open()
 		}
 	}
@@ -298,12 +298,12 @@ func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 	for step, change := range changes {
 		change()
 		p = h.partition("t")
-		if err := checkpointer.WriteSeals(&p.log); err != nil {
+		if err := checkpointer.WriteSeals(&p.Log); err != nil {
 			t.Fatal(err)
 		}
-		aborted, err := p.AbortedTransactions(0, 400, nil)
+		aborted, err := p.Reader().Aborted(nil, 0, 400, nil)
 		inMemory := 0
-		for _, g := range p.log.Segments().All {
+		for _, g := range p.Segments().All {
 			inMemory += g.AbortedCount()
 		}
 		if err != nil || len(aborted) != 200 || inMemory > 50 {
@@ -327,7 +327,7 @@ func TestRecoveriesFollowTheMemoryLimit(t *testing.T) {
 	for n := range 4 {
 		p := h.partition(fmt.Sprint("t", n))
 		for id := range int64(10_000) {
-			if _, err := p.Append(produced(id, 0, 0, false, "v"), AppendOptions{}); err != nil {
+			if _, err := p.AppendRecords(produced(id, 0, 0, false, "v"), AppendOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -342,7 +342,7 @@ func TestRecoveriesFollowTheMemoryLimit(t *testing.T) {
 	}
 	for _, p := range h.s.All() {
 		if !isDuplicate(t, p, 9999, 0) {
-			t.Errorf("%s has forgotten its last producer", p.log.Topic)
+			t.Errorf("%s has forgotten its last producer", p.Topic)
 		}
 	}
 	if half := h.s.journalHalfBytes(); half != 4<<20 {

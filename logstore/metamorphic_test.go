@@ -194,7 +194,7 @@ func (x *metamorph) evict() {
 	x.c.LocalRetentionBytes = int64(x.rng.IntN(3) * 1000)
 	x.ensure()
 	x.bucket.evict(x.t, x.p)
-	local := x.p.Tiers().LocalStartOffset
+	local := x.p.Tier.Tiers().LocalStartOffset
 	if x.note("evict to %d bytes: local from %d", x.c.LocalRetentionBytes, local); local > max(x.m.stable(), x.m.start) {
 		x.t.Errorf("evicted up to %d, and %d is the last stable offset", local, x.m.stable())
 	}
@@ -243,7 +243,7 @@ func (x *metamorph) append() {
 
 func (x *metamorph) put(b []byte, origin Origin, first int64) {
 	// The model takes no record for acknowledged before its commit.
-	r, err := x.p.Append(b, AppendOptions{Origin: origin, AwaitsCommit: x.rng.IntN(4) > 0})
+	r, err := x.p.AppendRecords(b, AppendOptions{Origin: origin, AwaitsCommit: x.rng.IntN(4) > 0})
 	if err != nil || r.BaseOffset != first || r.LastOffset != x.m.end()-1 || r.Duplicate {
 		x.t.Errorf("append at %d: %+v %v", first, r, err)
 		return
@@ -277,7 +277,7 @@ func (x *metamorph) duplicate() {
 		return
 	}
 	x.note("duplicate of %d", p.lastAt)
-	r, err := x.p.Append(slices.Clone(p.last), AppendOptions{})
+	r, err := x.p.AppendRecords(slices.Clone(p.last), AppendOptions{})
 	if err != nil || !r.Duplicate || r.BaseOffset != p.lastAt {
 		x.t.Errorf("duplicate of %d: %+v %v", p.lastAt, r, err)
 	}
@@ -291,7 +291,7 @@ func (x *metamorph) gap() {
 	}
 	b := batch.Builder{HasProducer: true, ProducerID: int64(who), ProducerEpoch: p.epoch, BaseSequence: p.sequence + 7, Transactional: p.txn >= 0}
 	b.Append(x.h.s.nowMs(), nil, []byte("gap"))
-	if _, err := x.p.Append(build(&b), AppendOptions{}); !errors.Is(err, ErrOutOfOrderSequence) {
+	if _, err := x.p.AppendRecords(build(&b), AppendOptions{}); !errors.Is(err, ErrOutOfOrderSequence) {
 		x.t.Errorf("gap of producer %d: %v", who, err)
 	}
 }
@@ -300,7 +300,7 @@ func (x *metamorph) gap() {
 func (x *metamorph) read() {
 	iso := Isolation(x.rng.IntN(3))
 	at := x.m.start + x.rng.Int64N(x.m.end()-x.m.start+1)
-	s, err := x.p.Read(at, x.rng.IntN(3000), x.rng.IntN(2) == 0, iso)
+	s, err := readAt(x.p, at, x.rng.IntN(3000), x.rng.IntN(2) == 0, iso)
 	if err != nil {
 		x.t.Errorf("read at %d: %v", at, err)
 		return
@@ -374,20 +374,20 @@ func (x *metamorph) lookup() {
 	if stamp <= 0 {
 		return
 	}
-	got, ok, err := x.p.OffsetForTimestamp(context.Background(), stamp, ReadUncommitted)
+	got, ok, err := x.p.Reader().OffsetForTimestamp(context.Background(), stamp, ReadUncommitted)
 	if !ok {
 		got.Offset = -1
 	}
 	if err != nil || got.Offset != want {
 		x.t.Errorf("lookup of %d: offset %d, want %d, %v", stamp, got.Offset, want, err)
 	}
-	got, ok, err = x.p.MaxTimestamp(context.Background(), ReadUncommitted)
+	got, ok, err = x.p.Reader().MaxTimestamp(context.Background(), ReadUncommitted)
 	if !ok {
 		got.Offset = -1
 	}
 	if err != nil || got.Offset != largest.offset && largest.ms >= 0 {
 		x.t.Errorf("largest timestamp at %d, want %d, %v", got.Offset, largest.offset, err)
-		for _, g := range x.p.log.Segments().All {
+		for _, g := range x.p.Segments().All {
 			x.t.Logf("segment %d: end %d, sealed %v, max %d at %d", g.BaseOffset, g.EndOffset.Load(), g.Sealed.Load(), g.MaxTimestampMs, g.MaxTimestampAt)
 		}
 		x.t.Log(x.h.logs)

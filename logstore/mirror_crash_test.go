@@ -20,8 +20,8 @@ import (
 // is open at the promotion.
 func copyScript(p *Partition) error {
 	const skippedTo = 3 << 31
-	if p.Mirror() == nil {
-		if err := p.Follow("source", [16]byte{9}, 9); err != nil {
+	if p.Mirror().File == nil {
+		if err := p.Mirrored().Follow("source", [16]byte{9}, 9); err != nil {
 			return err
 		}
 	}
@@ -29,11 +29,11 @@ func copyScript(p *Partition) error {
 		below int64 // the step is due while the log ends below this
 		run   func() error
 	}{
-		{1, func() error { return p.AppendCopied(0, placed(0, 1, produced(1, 0, 0, true, "skipped"))) }},
-		{skippedTo, func() error { return p.SkipTo(skippedTo) }},
-		{skippedTo + 1, func() error { return p.AppendCopied(p.LogEndOffset(), placed(skippedTo, 2, records("kept"))) }},
+		{1, func() error { return p.Mirrored().Append(0, placed(0, 1, produced(1, 0, 0, true, "skipped"))) }},
+		{skippedTo, func() error { return p.Mirrored().SkipTo(skippedTo) }},
+		{skippedTo + 1, func() error { return p.Mirrored().Append(p.LogEndOffset(), placed(skippedTo, 2, records("kept"))) }},
 		{skippedTo + 2, func() error {
-			return p.AppendCopied(skippedTo+1, placed(skippedTo+1, 3, produced(2, 0, 0, true, "torn")))
+			return p.Mirrored().Append(skippedTo+1, placed(skippedTo+1, 3, produced(2, 0, 0, true, "torn")))
 		}},
 	}
 	for _, step := range steps {
@@ -43,17 +43,17 @@ func copyScript(p *Partition) error {
 			}
 		}
 	}
-	if p.Mirror().Following() {
-		if err := p.FollowLogStart(skippedTo); err != nil {
+	if p.Mirror().File.Following() {
+		if err := p.Mirrored().FollowStart(skippedTo); err != nil {
 			return err
 		}
 	}
-	if err := p.Promote(); err != nil {
+	if err := p.Mirrored().Promote(); err != nil {
 		return err
 	}
 
-	aborted, err := p.AbortedTransactions(skippedTo, p.LogEndOffset(), nil)
-	m, want := p.Mirror(), []AbortedTxn{{ProducerID: 2, FirstOffset: skippedTo + 1, LastOffset: skippedTo + 2, LastStableOffset: skippedTo + 3}}
+	aborted, err := p.Reader().Aborted(nil, skippedTo, p.LogEndOffset(), nil)
+	m, want := p.Mirror().File, []AbortedTxn{{ProducerID: 2, FirstOffset: skippedTo + 1, LastOffset: skippedTo + 2, LastStableOffset: skippedTo + 3}}
 	epoch, end := p.EndOffsetForEpoch(9)
 	if !slices.Equal(aborted, want) || p.LogStartOffset() != skippedTo || p.LastStableOffset() != skippedTo+3 ||
 		epoch != 3 || end != skippedTo+2 || m.PromotedAt != end || len(m.Aborted) != 1 || m.SkippedOffsets != skippedTo-1 {

@@ -17,17 +17,17 @@ func TestCopyWaitsForTheMemoryOfProducers(t *testing.T) {
 	p := h.newCopy()
 	copyNext := func() error {
 		end := p.LogEndOffset()
-		return p.AppendCopied(end, placed(end, 9, produced(end, 0, 0, false, "job")))
+		return p.Mirrored().Append(end, placed(end, 9, produced(end, 0, 0, false, "job")))
 	}
 	var err error
 	for err == nil && p.LogEndOffset() < 5000 {
 		err = copyNext()
 	}
-	if known := len(p.Producers()); !errors.Is(err, ErrNoProducerMemory) || int64(known) != p.LogEndOffset() {
+	if known := len(p.Producers().List()); !errors.Is(err, ErrNoProducerMemory) || int64(known) != p.LogEndOffset() {
 		t.Fatalf("%d of %d producers are known: %v", known, p.LogEndOffset(), err)
 	}
 	await(t, p, p.LogEndOffset())
 	j.pass(t, h, limits.ProducerRetry+time.Second)
-	p.log.Env.Memory.TrimProducers()
+	p.Env.Memory.TrimProducers()
 	testutil.Must(t, copyNext())
 }

@@ -23,7 +23,7 @@ func following(c *Config) { c.MirrorFollowing = true }
 func (h *harness) newCopy(change ...func(*Config)) *Partition {
 	h.t.Helper()
 	p := h.partition("t", append(change, following)...)
-	testutil.Must(h.t, p.Follow("source", [16]byte{9}, 9))
+	testutil.Must(h.t, p.Mirrored().Follow("source", [16]byte{9}, 9))
 	return p
 }
 
@@ -40,7 +40,7 @@ func endMarker(id int64, commit bool) []byte { return batch.EndTxnMarker(nil, id
 // copyIn appends one response of the source, and waits for its commit.
 func copyIn(t testing.TB, p *Partition, batches ...[]byte) {
 	t.Helper()
-	testutil.Must(t, p.AppendCopied(p.LogEndOffset(), slices.Concat(batches...)))
+	testutil.Must(t, p.Mirrored().Append(p.LogEndOffset(), slices.Concat(batches...)))
 	await(t, p, p.LogEndOffset())
 }
 
@@ -48,7 +48,7 @@ func copyIn(t testing.TB, p *Partition, batches ...[]byte) {
 func copiedBatches(t testing.TB, p *Partition) (all []byte) {
 	t.Helper()
 	for offset := p.LogStartOffset(); offset < p.HighWatermark(); {
-		s, err := p.Read(offset, 1<<20, true, ReadUncommitted)
+		s, err := readAt(p, offset, 1<<20, true, ReadUncommitted)
 		testutil.Must(t, err)
 		for v, rest, err := batch.Next(content(t, &s)); err == nil; v, rest, err = batch.Next(rest) {
 			if !v.IsFiller() {
@@ -102,12 +102,12 @@ func TestTimeLookupsPassOverGaps(t *testing.T) {
 	p := start(t).newCopy(func(c *Config) { c.IndexIntervalBytes = 1 })
 	copyIn(t, p, placed(0, 0, stamped(1000, "a")), placed(50, 0, stamped(3000, "b")))
 	for _, since := range []int64{1001, 2999, 3000} {
-		found, ok, err := p.OffsetForTimestamp(context.Background(), since, ReadUncommitted)
+		found, ok, err := p.Reader().OffsetForTimestamp(context.Background(), since, ReadUncommitted)
 		if !ok || err != nil || found.Offset != 50 {
 			t.Errorf("since %d: %+v, %v, %v", since, found, ok, err)
 		}
 	}
-	if found, ok, err := p.MaxTimestamp(context.Background(), ReadUncommitted); !ok || err != nil || found.Offset != 50 {
+	if found, ok, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted); !ok || err != nil || found.Offset != 50 {
 		t.Errorf("the largest timestamp: %+v, %v, %v", found, ok, err)
 	}
 }
@@ -148,7 +148,7 @@ func TestCopyKeepsOnlyGoodBatches(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := start(t).newCopy()
-			err := p.AppendCopied(0, slices.Concat(placed(0, 0, records("first")), c.bad))
+			err := p.Mirrored().Append(0, slices.Concat(placed(0, 0, records("first")), c.bad))
 			if !errors.Is(err, c.want) || p.LogEndOffset() != 1 {
 				t.Fatalf("got %v and the end %d, want %v and 1", err, p.LogEndOffset(), c.want)
 			}
@@ -162,7 +162,7 @@ func TestCopyKeepsOnlyGoodBatches(t *testing.T) {
 func TestCopyRefusesBatchesForAnotherEnd(t *testing.T) {
 	t.Parallel()
 	p := start(t).newCopy()
-	if err := p.AppendCopied(5, placed(7, 0, records("x"))); !errors.Is(err, ErrEndMoved) || p.LogEndOffset() != 0 {
+	if err := p.Mirrored().Append(5, placed(7, 0, records("x"))); !errors.Is(err, ErrEndMoved) || p.LogEndOffset() != 0 {
 		t.Errorf("got %v and the end %d", err, p.LogEndOffset())
 	}
 }
@@ -173,8 +173,8 @@ func TestOnlyTheCopyWritesUntilThePromotion(t *testing.T) {
 	expectRefused := func(p *Partition) {
 		t.Helper()
 		epoch := p.LeaderEpoch()
-		_, produce := p.Append(records("x"), AppendOptions{LeaderEpoch: epoch})
-		_, marker := p.Append(endMarker(1, true), AppendOptions{Origin: OriginCoordinator, LeaderEpoch: epoch})
+		_, produce := p.AppendRecords(records("x"), AppendOptions{LeaderEpoch: epoch})
+		_, marker := p.AppendRecords(endMarker(1, true), AppendOptions{Origin: OriginCoordinator, LeaderEpoch: epoch})
 		_, deletion := p.DeleteRecords(-1)
 		for _, err := range []error{produce, marker, deletion} {
 			if !errors.Is(err, ErrMirrored) {
@@ -188,13 +188,13 @@ func TestOnlyTheCopyWritesUntilThePromotion(t *testing.T) {
 	p := h.partition("t") // removing the key promotes nothing
 	expectRefused(p)
 
-	testutil.Must(t, p.Promote())
+	testutil.Must(t, p.Mirrored().Promote())
 	h.crash()
 	p = h.partition("t", following) // an old manifest undoes no promotion
-	_, err := p.Append(records("b"), AppendOptions{LeaderEpoch: p.LeaderEpoch()})
+	_, err := p.AppendRecords(records("b"), AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 	testutil.Must(t, err)
 	for _, err := range []error{
-		p.AppendCopied(2, placed(2, 1, records("late"))), p.FollowLogStart(1), p.SkipTo(9), p.Follow("other", topicID, 0),
+		p.Mirrored().Append(2, placed(2, 1, records("late"))), p.Mirrored().FollowStart(1), p.Mirrored().SkipTo(9), p.Mirrored().Follow("other", topicID, 0),
 	} {
 		if !errors.Is(err, ErrNotFollowing) {
 			t.Errorf("a promoted partition: %v", err)
@@ -208,7 +208,7 @@ func TestPartitionWithRecordsBecomesNoCopy(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	put(t, h.partition("t"), records("own"))
-	if err := h.partition("t", following).Follow("source", topicID, 0); !errors.Is(err, ErrHasRecords) {
+	if err := h.partition("t", following).Mirrored().Follow("source", topicID, 0); !errors.Is(err, ErrHasRecords) {
 		t.Fatalf("got %v", err)
 	}
 	put(t, h.partition("t"), records("own again"))
@@ -219,8 +219,8 @@ func TestServingEpochStaysOutOfTheTable(t *testing.T) {
 	h := start(t)
 	h.partition("t", following).RaiseLeaderEpoch(7) // as in a cluster, before the copy begins
 	p := h.newCopy()
-	if p.RecordEpoch() != -1 || p.LeaderEpoch() <= 9 {
-		t.Fatalf("a new copy has the epochs %d and %d", p.RecordEpoch(), p.LeaderEpoch())
+	if p.Mirrored().RecordEpoch() != -1 || p.LeaderEpoch() <= 9 {
+		t.Fatalf("a new copy has the epochs %d and %d", p.Mirrored().RecordEpoch(), p.LeaderEpoch())
 	}
 	copyIn(t, p, placed(0, 3, records("a")), placed(1, 5, records("b")))
 	p.RaiseLeaderEpoch(p.LeaderEpoch() + 1)
@@ -234,14 +234,14 @@ func TestServingEpochStaysOutOfTheTable(t *testing.T) {
 	h.crash()
 	p = h.partition("t")
 	serving := p.LeaderEpoch()
-	if p.RecordEpoch() != high || serving <= high {
-		t.Fatalf("after the source's epoch %d, the copy has %d and serves %d", high, p.RecordEpoch(), serving)
+	if p.Mirrored().RecordEpoch() != high || serving <= high {
+		t.Fatalf("after the source's epoch %d, the copy has %d and serves %d", high, p.Mirrored().RecordEpoch(), serving)
 	}
 
-	testutil.Must(t, p.Promote())
-	_, err := p.Append(records("own"), AppendOptions{LeaderEpoch: p.LeaderEpoch()})
+	testutil.Must(t, p.Mirrored().Promote())
+	_, err := p.AppendRecords(records("own"), AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 	testutil.Must(t, err)
-	if p.LeaderEpoch() <= serving || p.RecordEpoch() != p.LeaderEpoch() {
+	if p.LeaderEpoch() <= serving || p.Mirrored().RecordEpoch() != p.LeaderEpoch() {
 		t.Errorf("the promotion has raised the epoch from %d to %d", serving, p.LeaderEpoch())
 	}
 	expectEpochEnd(t, p, high, high, 3) // so a consumer that has read further goes back to 3
@@ -255,15 +255,15 @@ func TestPromotionAbortsOpenTransactions(t *testing.T) {
 		placed(0, 0, produced(1, 0, 0, true, "done")), placed(1, 0, endMarker(1, true)),
 		placed(2, 0, produced(1, 0, 1, true, "torn")), placed(3, 0, produced(2, 0, 0, false, "plain")),
 	)
-	testutil.Must(t, errors.Join(p.Promote(), p.Promote()))
-	m, aborted := p.Mirror(), abortedOf(t, p, 0, 5)
+	testutil.Must(t, errors.Join(p.Mirrored().Promote(), p.Mirrored().Promote()))
+	m, aborted := p.Mirror().File, abortedOf(t, p, 0, 5)
 	if m.PromotedAt != 4 || !slices.Equal(m.Aborted, []checkpoint.OpenTransaction{{ProducerID: 1, FirstOffset: 2}}) {
 		t.Errorf("the file has %+v", m)
 	}
 	if p.LastStableOffset() != 5 || len(aborted) != 1 || aborted[0].FirstOffset != 2 {
 		t.Errorf("the stable offset is %d, and aborted are %+v", p.LastStableOffset(), aborted)
 	}
-	retry, err := p.Append(produced(2, 0, 0, false, "plain"), AppendOptions{LeaderEpoch: p.LeaderEpoch()})
+	retry, err := p.AppendRecords(produced(2, 0, 0, false, "plain"), AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 	if err != nil || !retry.Duplicate || retry.BaseOffset != 3 {
 		t.Errorf("the retry of a producer that has come over: %+v, %v", retry, err)
 	}
@@ -275,10 +275,10 @@ func TestRetentionWaitsForThePromotion(t *testing.T) {
 	p := h.newCopy(func(c *Config) { c.RetentionMs, c.SegmentBytes = 1, 100 })
 	copyIn(t, p, placed(0, 0, records("a", "b", "c")), placed(3, 0, records("d")))
 	h.s.applyRetention()
-	testutil.Must(t, p.FollowLogStart(1))
+	testutil.Must(t, p.Mirrored().FollowStart(1))
 	h.s.applyRetention()
 	expect(t, p, "b", "c", "d")
-	testutil.Must(t, p.Promote())
+	testutil.Must(t, p.Mirrored().Promote())
 	h.s.applyRetention()
 	expect(t, p)
 }
@@ -287,15 +287,15 @@ func TestSkipForgetsOpenTransactions(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	p := h.newCopy()
-	testutil.Must(t, errors.Join(p.SkipTo(10), p.FillSkipped())) // the source was trimmed before the copy began
+	testutil.Must(t, errors.Join(p.Mirrored().SkipTo(10), p.Mirrored().FillSkipped())) // the source was trimmed before the copy began
 	copyIn(t, p, placed(10, 1, produced(1, 0, 0, true, "its marker is skipped")))
-	testutil.Must(t, errors.Join(p.SkipTo(20), p.SkipTo(20), p.SkipTo(21)))
+	testutil.Must(t, errors.Join(p.Mirrored().SkipTo(20), p.Mirrored().SkipTo(20), p.Mirrored().SkipTo(21)))
 	h.crash()
 	p = h.partition("t")
 	copyIn(t, p, placed(19, 2, records("deleted", "deleted", "kept"))) // the start lies inside it
-	testutil.Must(t, p.FollowLogStart(21))
+	testutil.Must(t, p.Mirrored().FollowStart(21))
 	expect(t, p, "kept")
-	if m := p.Mirror(); m.SkippedOffsets != 10 || p.LastStableOffset() != 22 {
+	if m := p.Mirror().File; m.SkippedOffsets != 10 || p.LastStableOffset() != 22 {
 		t.Errorf("%d offsets are skipped, and the stable offset is %d", m.SkippedOffsets, p.LastStableOffset())
 	}
 }
@@ -305,10 +305,10 @@ func TestStoppedCopyStaysAsItIs(t *testing.T) {
 	h := start(t)
 	p := h.newCopy()
 	copyIn(t, p, placed(0, 0, records("a")))
-	testutil.Must(t, p.StopFollowing("diverged"))
+	testutil.Must(t, p.Mirrored().StopFollowing("diverged"))
 	h.crash()
 	p = h.partition("t")
-	for _, err := range []error{p.AppendCopied(1, placed(1, 0, records("b"))), p.FollowLogStart(1), p.SkipTo(5)} {
+	for _, err := range []error{p.Mirrored().Append(1, placed(1, 0, records("b"))), p.Mirrored().FollowStart(1), p.Mirrored().SkipTo(5)} {
 		if !errors.Is(err, ErrNotFollowing) {
 			t.Errorf("got %v", err)
 		}
@@ -356,11 +356,11 @@ func TestCopyNeverGoesOnBehindLostRecords(t *testing.T) {
 			} else {
 				h.kill()
 			}
-			testutil.Must(t, c.lose(p.log.Path()))
+			testutil.Must(t, c.lose(p.Path()))
 			h.open()
 			p = h.partition("t")
 			if c.synced {
-				if why := p.Mirror().Stopped; !strings.Contains(why, "lost the offsets 2 to 3") {
+				if why := p.Mirror().File.Stopped; !strings.Contains(why, "lost the offsets 2 to 3") {
 					t.Errorf("stopped: %q", why)
 				}
 				expect(t, p, "x", "x", "x", "x")
@@ -398,8 +398,8 @@ func TestCopyTravels(t *testing.T) {
 		t.Helper()
 		p = next
 		copyIn(t, p, placed(p.LogEndOffset(), 3, records("x")))
-		if !p.ReadOnly() || p.RecordEpoch() != 3 || p.LeaderEpoch() != epoch {
-			t.Fatalf("read-only: %v, epochs %d and %d, want 3 and %d", p.ReadOnly(), p.RecordEpoch(), p.LeaderEpoch(), epoch)
+		if !p.ReadOnly() || p.Mirrored().RecordEpoch() != 3 || p.LeaderEpoch() != epoch {
+			t.Fatalf("read-only: %v, epochs %d and %d, want 3 and %d", p.ReadOnly(), p.Mirrored().RecordEpoch(), p.LeaderEpoch(), epoch)
 		}
 	}
 	epoch := p.LeaderEpoch()
@@ -423,7 +423,7 @@ func TestCopyTravels(t *testing.T) {
 func TestDamagedMirrorFileKeepsThePartitionOffline(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	name := filepath.Join(h.newCopy().log.Path(), checkpoint.MirrorName)
+	name := filepath.Join(h.newCopy().Path(), checkpoint.MirrorName)
 	h.stop()
 	intact, err := os.ReadFile(name)
 	testutil.Must(t, err)

@@ -31,8 +31,8 @@ func (s *Store) Losses() (sum Losses) {
 }
 
 func (p *Partition) listed() volume.Listed {
-	start := p.log.Progress.StartToRecord(p.log.Start())
-	return volume.Listed{TopicID: p.log.TopicID, LogStart: start, EndOffset: p.log.Durable()}
+	start := p.Progress.StartToRecord(p.LogStartOffset())
+	return volume.Listed{TopicID: p.TopicID, LogStart: start, EndOffset: p.DurableOffset()}
 }
 
 // enlist records in the inventory that p lies in its log directory. A failure only costs evidence
@@ -41,8 +41,8 @@ func (p *Partition) enlist() {
 	d := p.logDir()
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
-	if err := d.Enlist(p.log.Key(), p.listed()); err != nil {
-		p.store.logger.Warn("cannot add a partition to the list of partitions; retrying at the next checkpoint", "dir", p.log.Path(), "error", err)
+	if err := d.Enlist(p.Key(), p.listed()); err != nil {
+		p.store.logger.Warn("cannot add a partition to the list of partitions; retrying at the next checkpoint", "dir", p.Path(), "error", err)
 	}
 }
 
@@ -73,7 +73,7 @@ func (s *Store) delist(key checkpoint.Key) {
 // failIfDirectoryIsGone takes a partition offline whose directory was removed while it was written to. Its open
 // files would go on taking records that no start finds again.
 func failIfDirectoryIsGone(l *locallog.Log) bool {
-	if l.Durable() == l.Progress.RecoveryPoint.Load() || l.Err() != nil {
+	if l.DurableOffset() == l.Progress.RecoveryPoint.Load() || l.Err() != nil {
 		return false
 	}
 	edit := l.BeginEditAnyway() // a move or a deletion renames the directory under it
@@ -98,7 +98,7 @@ func (s *Store) writeInventory(d *logDir, here []*Partition) error {
 		}
 	}
 	for _, p := range here {
-		entries[p.log.Key()] = p.listed()
+		entries[p.Key()] = p.listed()
 	}
 	return d.WriteInventory(entries)
 }
@@ -110,7 +110,7 @@ func (s *Store) writeInventory(d *logDir, here []*Partition) error {
 // +checklocks:d.checkpointMu
 func (s *Store) enlistLogStarts(d *logDir, here []*Partition) error {
 	for _, p := range here {
-		key := p.log.Key()
+		key := p.Key()
 		if l, listed := d.Listed(key); listed && l.LogStart < p.listed().LogStart {
 			if err := d.Enlist(key, p.listed()); err != nil {
 				return err
@@ -149,10 +149,10 @@ func (s *Store) noteMissing(d *logDir, st *volume.State, present map[checkpoint.
 // createLog makes the directory of a partition that no log directory lists. One that was given up may
 // have had it, and nothing says how far it got there.
 func (s *Store) createLog(d *logDir, p *Partition) error {
-	if s.known.MayBeLost(p.log.Key(), p.log.TopicID) {
-		return d.opener.Recreate(&p.log, volume.Listed{})
+	if s.known.MayBeLost(p.Key(), p.TopicID) {
+		return d.opener.Recreate(&p.Log, volume.Listed{})
 	}
-	return d.opener.Create(&p.log)
+	return d.opener.Create(&p.Log)
 }
 
 // recreateMissing creates a partition again that a log directory lists and no longer holds. Its log is
@@ -173,10 +173,10 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 		return nil, nil
 	}
 	p := s.newPartition(d, key, filepath.Join(d.path, layout.PartitionDir(key.Topic, key.Partition)))
-	p.log.TopicID = topicID
+	p.TopicID = topicID
 	p.SetConfig(c)
-	if err := d.opener.Recreate(&p.log, was); err != nil {
-		return nil, p.log.Wrap(locallog.StorageError(err))
+	if err := d.opener.Recreate(&p.Log, was); err != nil {
+		return nil, p.Wrap(locallog.StorageError(err))
 	}
 	s.mu.Lock()
 	s.publish(key, p)
@@ -187,6 +187,6 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 	if p.LogStartOffset() < was.EndOffset {
 		what, remedy = "it continues after its last offset, and its records stay in the bucket", "stop all brokers and run kaas doctor --repair --from s3://BUCKET/PREFIX (or azblob://CONTAINER/PREFIX)"
 	}
-	s.logger.Error("the directory of a partition is missing: "+what, "dir", p.log.Path(), "topic", key.Topic, "partition", key.Partition, "endOffset", was.EndOffset, "remedy", remedy)
+	s.logger.Error("the directory of a partition is missing: "+what, "dir", p.Path(), "topic", key.Topic, "partition", key.Partition, "endOffset", was.EndOffset, "remedy", remedy)
 	return p, nil
 }

@@ -134,7 +134,7 @@ func TestDirectoryRemovedUnderARunningStore(t *testing.T) {
 		h := start(t)
 		p := h.partition("t")
 		put(t, p, records("a", "b"))
-		if err := os.RemoveAll(p.log.Path()); err != nil {
+		if err := os.RemoveAll(p.Path()); err != nil {
 			t.Fatal(err)
 		}
 		put(t, p, records("c"))

@@ -21,16 +21,16 @@ func (s *Store) MoveTo(topic string, partition int32, dir string) error {
 	}
 	for _, d := range s.dirs {
 		if d.path == dir {
-			return s.mover.Begin(&p.log, d.opener)
+			return s.mover.Begin(&p.Log, d.opener)
 		}
 	}
-	return p.log.Wrap(fmt.Errorf("%w: %s", ErrLogDirNotFound, dir))
+	return p.Wrap(fmt.Errorf("%w: %s", ErrLogDirNotFound, dir))
 }
 
 // Future is the directory that the partition is being moved to, how much of it is there, and up to which offset; "" when it is
 // not moved.
 func (p *Partition) Future() (dir string, copiedBytes, endOffset int64) {
-	return p.store.mover.Progress(&p.log)
+	return p.store.mover.Progress(&p.Log)
 }
 
 // SetMoveMaxBytesPerSecond changes replica.alter.log.dirs.io.max.bytes.per.second; 0: no bound. Moves that run obey it.
@@ -60,8 +60,8 @@ func (s *Store) resumeMoves(unfinished []volume.Move) {
 			if d.Dir != m.To {
 				continue
 			}
-			if err := s.mover.Begin(&p.log, d.opener); err != nil {
-				s.logger.Warn("partition not moved; repeat the request", "topic", p.log.Topic, "partition", p.log.Partition, "to", d.path, "error", err)
+			if err := s.mover.Begin(&p.Log, d.opener); err != nil {
+				s.logger.Warn("partition not moved; repeat the request", "topic", p.Topic, "partition", p.ID, "to", d.path, "error", err)
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func (s *Store) resumeMoves(unfinished []volume.Move) {
 type moveStore struct{ store *Store }
 
 func (m moveStore) HoldCompaction(l *locallog.Log) (resume func()) {
-	return m.store.compactor.Hold(&partitionOf(l).compaction)
+	return m.store.compactor.Hold(&partitionOf(l).Compaction)
 }
 
 func (m moveStore) Moved(l *locallog.Log, from *locallog.LogDir) {

@@ -25,20 +25,20 @@ import (
 // moveTo moves a partition and waits for the end of it.
 func moveTo(t *testing.T, p *Partition, dir string) {
 	t.Helper()
-	if p.Dir() == dir {
+	if p.Dir().Path == dir {
 		return
 	}
-	if err := p.store.MoveTo(p.log.Topic, p.log.Partition, dir); err != nil {
+	if err := p.store.MoveTo(p.Topic, p.ID, dir); err != nil {
 		t.Fatal(err)
 	}
 	settled(p)
-	if p.Dir() != dir {
-		t.Fatalf("the partition lies in %s, it was moved to %s", p.Dir(), dir)
+	if p.Dir().Path != dir {
+		t.Fatalf("the partition lies in %s, it was moved to %s", p.Dir().Path, dir)
 	}
 }
 
 // settled waits for the end of a move of p, if one runs.
-func settled(p *Partition) { p.store.mover.Await(&p.log) }
+func settled(p *Partition) { p.store.mover.Await(&p.Log) }
 
 // TestMoveBetweenDirectories: a producer and a reader go on while a partition is moved to and fro; nothing is lost, repeated
 // or read twice, and the old directory is gone.
@@ -64,7 +64,7 @@ func TestMoveBetweenDirectories(t *testing.T) {
 				return
 			default:
 			}
-			r, err := p.Append(produced(7, 0, int32(written), false, fmt.Sprint(written)), AppendOptions{})
+			r, err := p.AppendRecords(produced(7, 0, int32(written), false, fmt.Sprint(written)), AppendOptions{})
 			if errors.Is(err, ErrStalled) {
 				continue
 			}
@@ -88,7 +88,7 @@ func TestMoveBetweenDirectories(t *testing.T) {
 			default:
 			}
 			high := p.HighWatermark()
-			s, err := p.Read(high/2, 4000, true, ReadUncommitted)
+			s, err := readAt(p, high/2, 4000, true, ReadUncommitted)
 			if err != nil || high > 0 && s.Len == 0 {
 				t.Errorf("read at %d of %d: %d bytes, %v", high/2, high, s.Len, err)
 				return
@@ -97,7 +97,7 @@ func TestMoveBetweenDirectories(t *testing.T) {
 		}
 	})
 	dirs := []string{"/b", "/a"}
-	if p.Dir() == "/b" {
+	if p.Dir().Path == "/b" {
 		dirs = []string{"/a", "/b"}
 	}
 	for i := range 6 {
@@ -120,7 +120,7 @@ func TestMoveBetweenDirectories(t *testing.T) {
 	}
 	check()
 	for back := 1; back <= 5 && back <= written; back++ { // the whole window of the producer is known
-		if r, err := p.Append(produced(7, 0, int32(written-back), false, fmt.Sprint(written-back)), AppendOptions{}); err != nil || !r.Duplicate {
+		if r, err := p.AppendRecords(produced(7, 0, int32(written-back), false, fmt.Sprint(written-back)), AppendOptions{}); err != nil || !r.Duplicate {
 			t.Fatalf("batch %d from the end sent again: %+v %v", back, r, err)
 		}
 	}
@@ -150,7 +150,7 @@ func TestDeleteWhileMoving(t *testing.T) {
 	for i := range 20 {
 		put(t, p, records(fmt.Sprint(i)))
 	}
-	to := map[string]string{"/a": "/b", "/b": "/a"}[p.Dir()]
+	to := map[string]string{"/a": "/b", "/b": "/a"}[p.Dir().Path]
 	if err := h.s.MoveTo("t", 0, to); err != nil {
 		t.Fatal(err)
 	}
@@ -214,7 +214,7 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	write(3)
 	from := p.logDir()
 	to := map[string]string{"/a": "/b", "/b": "/a"}[from.path]
-	if p.log.Synced() == 3 {
+	if p.Synced() == 3 {
 		t.Fatal("the journal took no part")
 	}
 	failing.Store(true)
@@ -223,19 +223,19 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	}
 	settled(p)
 	failing.Store(false)
-	if p.Dir() != from.path {
+	if p.Dir().Path != from.path {
 		t.Fatal("moved away from a journal that could not be told")
 	}
 	expect(t, p, want...)
 	for from.Commits.Status().State == commit.Ready { // until the journal is given up
-		if err := from.Commits.Forget(0, p.log.Commits()); err != nil {
+		if err := from.Commits.Forget(0, p.Commits()); err != nil {
 			break
 		}
 	}
 	h.crash()
 	h.makeJournals()
-	if p = h.partition("t"); p.Dir() != from.path {
-		t.Fatalf("after a kill it lies in %s", p.Dir())
+	if p = h.partition("t"); p.Dir().Path != from.path {
+		t.Fatalf("after a kill it lies in %s", p.Dir().Path)
 	}
 	expect(t, p, want...)
 	write(3)
@@ -250,19 +250,19 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	put(t, other, records("its write-back hangs"))
 	for turns := h.s.counters.JournalTurns.Load(); h.s.counters.JournalTurns.Load() == turns; {
 		awaitWriteBack(t, from.Commits)
-		succeed(t, from.Commits.Forget(0, p.log.Commits()))
+		succeed(t, from.Commits.Forget(0, p.Commits()))
 	}
 	write(1)
-	for !errors.Is(from.Commits.Forget(0, p.log.Commits()), commit.ErrBusy) { // until neither half has room
+	for !errors.Is(from.Commits.Forget(0, p.Commits()), commit.ErrBusy) { // until neither half has room
 	}
-	if p.log.Synced() == p.LogEndOffset() {
+	if p.Synced() == p.LogEndOffset() {
 		t.Fatal("nothing stands in the journal alone")
 	}
 	moving.Store(true)
 	if err := h.s.MoveTo("t", 0, to); err != nil {
 		t.Fatal(err)
 	}
-	for p.log.Synced() < p.LogEndOffset() { // it has come to the journal
+	for p.Synced() < p.LogEndOffset() { // it has come to the journal
 		runtime.Gosched()
 	}
 	if dir, _, _ := p.Future(); dir != to {
@@ -271,8 +271,8 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 	close(writtenBack)
 	settled(p)
 	moving.Store(false)
-	if p.Dir() != to {
-		t.Fatalf("it lies in %s", p.Dir())
+	if p.Dir().Path != to {
+		t.Fatalf("it lies in %s", p.Dir().Path)
 	}
 	expect(t, p, want...)
 	c, err := journal.Load(m, from.path, 1<<64-1)
@@ -299,7 +299,7 @@ func TestRecoveryEndsAMove(t *testing.T) {
 	})
 	p := h.partition("t")
 	put(t, p, records("x"))
-	from, to := p.Dir(), map[string]string{"/a": "/b", "/b": "/a"}[p.Dir()]
+	from, to := p.Dir().Path, map[string]string{"/a": "/b", "/b": "/a"}[p.Dir().Path]
 	if err := h.s.MoveTo("t", 0, to); err != nil {
 		t.Fatal(err)
 	}
@@ -308,13 +308,13 @@ func TestRecoveryEndsAMove(t *testing.T) {
 			break
 		}
 	}
-	p.log.Fail(errors.New("a disk"))
+	p.Fail(errors.New("a disk"))
 	for p.Err() != nil {
 		runtime.Gosched()
 	}
 	h.s.SetMoveMaxBytesPerSecond(0)
 	settled(p)
-	if p.Dir() != from {
+	if p.Dir().Path != from {
 		t.Fatal("moved")
 	}
 	put(t, p, records("y"))
@@ -338,7 +338,7 @@ func TestReadersOverAMove(t *testing.T) {
 	if n := h.s.segments.OpenFiles(); n != 0 {
 		t.Fatalf("%d files are open after a clean start", n)
 	}
-	was := p.log.Segments().All
+	was := p.Segments().All
 	if len(was) < 6 {
 		t.Fatalf("%d segments", len(was))
 	}
@@ -346,7 +346,7 @@ func TestReadersOverAMove(t *testing.T) {
 	if !held.Acquire() {
 		t.Fatal("a segment of the list has no reference")
 	}
-	from, to := p.Dir(), h.o.Dirs[0]
+	from, to := p.Dir().Path, h.o.Dirs[0]
 	if to == from {
 		to = h.o.Dirs[1]
 	}
@@ -444,8 +444,8 @@ func moveMeets(t *testing.T, why error, once bool, at int64) (never bool) {
 		}
 	}
 	add(12)
-	if p.Dir() != "/a" {
-		t.Fatal(p.Dir())
+	if p.Dir().Path != "/a" {
+		t.Fatal(p.Dir().Path)
 	}
 	armed.Store(true)
 	if err := h.s.MoveTo("t", 0, "/b"); err != nil {
@@ -454,7 +454,7 @@ func moveMeets(t *testing.T, why error, once bool, at int64) (never bool) {
 	settled(p)
 	armed.Store(false)
 	never = ops.Load() < at
-	if never && p.Dir() != "/b" {
+	if never && p.Dir().Path != "/b" {
 		t.Fatalf("not moved, and nothing failed: %s", h.logs)
 	}
 	if errors.Is(p.Err(), ErrClosed) { // the copy could not be taken back: only a start tells which one it is
@@ -507,13 +507,13 @@ func TestMoveKeepsAStartThatIsOnlyWritten(t *testing.T) {
 	p := h.partition("t")
 	put(t, p, records("deleted"))
 	put(t, p, records("kept"))
-	succeed(t, checkpointer.RecordStart(&p.log, 1))
+	succeed(t, checkpointer.RecordStart(&p.Log, 1))
 	succeed(t, h.s.MoveTo("t", 0, "/b"))
 	settled(p)
 	advanceStart(p, 1)
 	h.kill()
 	h.open()
-	if p = h.partition("t"); p.Dir() != "/b" || p.LogStartOffset() != 1 {
-		t.Errorf("the log is in %s and starts at %d, want /b and 1", p.Dir(), p.LogStartOffset())
+	if p = h.partition("t"); p.Dir().Path != "/b" || p.LogStartOffset() != 1 {
+		t.Errorf("the log is in %s and starts at %d, want /b and 1", p.Dir().Path, p.LogStartOffset())
 	}
 }

@@ -27,7 +27,7 @@ func TestDeleteDelayOfNeverKeepsTheFiles(t *testing.T) {
 	kept := h.partition("kept", rollEachBatch, func(c *Config) { c.FileDeleteDelayMs = math.MaxInt64 })
 	gone := h.partition("gone", rollEachBatch, func(c *Config) { c.FileDeleteDelayMs = 20 })
 	has := func(p *Partition) bool {
-		entries, err := h.s0().List(p.log.Path())
+		entries, err := h.s0().List(p.Path())
 		testutil.Must(t, err)
 		return slices.ContainsFunc(entries, func(e vfs.Entry) bool {
 			return strings.HasPrefix(e.Name, "00000000000000000000.log")

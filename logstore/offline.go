@@ -33,17 +33,17 @@ func newHealer(pauseMs int64) *healer.Healer[*locallog.Log] {
 // recoverInPlace is one attempt to bring an offline partition back.
 func (p *Partition) recoverInPlace() error {
 	s := p.store
-	s.compactor.Interrupt(&p.compaction) // no other round begins while the log is offline
-	err := reopen.InPlace(&p.log, func(d *locallog.LogDir) *reopen.Opener { return s.logDirs[d].opener })
+	s.compactor.Interrupt(&p.Compaction) // no other round begins while the log is offline
+	err := reopen.InPlace(&p.Log, func(d *locallog.LogDir) *reopen.Opener { return s.logDirs[d].opener })
 	if err != nil {
 		return err
 	}
 	s.counters.Reopened.Add(1)
-	p.log.Logger().Info("partition is back online", "startOffset", p.log.Start(), "endOffset", p.log.End())
+	p.Logger().Info("partition is back online", "startOffset", p.LogStartOffset(), "endOffset", p.LogEndOffset())
 	if listener, ok := s.options.Listener.(RecoveryListener); ok {
 		listener.Recovered(p)
 	}
-	s.advanced(&p.log)
+	s.advanced(&p.Log)
 	return nil
 }
 

@@ -23,7 +23,7 @@ import (
 	"kaas/logstore/logfile"
 )
 
-func firstLog(p *Partition) string { return layout.SegmentFile(p.log.Path(), 0, layout.LogSuffix) }
+func firstLog(p *Partition) string { return layout.SegmentFile(p.Path(), 0, layout.LogSuffix) }
 
 // losingLog has one record of each kind in losingRecords. It leaves recoveries to the test.
 type losingLog struct {
@@ -47,7 +47,7 @@ func newLosingLog(t *testing.T, network bool) *losingLog {
 	put(t, l.p, records(losingRecords[0]))
 	l.s.checkpoint()
 	put(t, l.p, records(losingRecords[1]))
-	l.p.log.Sync()
+	l.p.Sync()
 	put(t, l.p, records(losingRecords[2]))
 	put(t, l.p, records(losingRecords[3]))
 	return l
@@ -59,7 +59,7 @@ func (l *losingLog) loseWrites() {
 
 func (l *losingLog) failSync() {
 	l.loseWrites()
-	l.p.log.Sync()
+	l.p.Sync()
 	if l.p.Err() == nil {
 		l.t.Fatal("the sync succeeded")
 	}
@@ -95,7 +95,7 @@ func TestOfflineLogServesOnlyIntactBatches(t *testing.T) {
 		clear(cached[4096:]) // the last batch keeps its header
 		l.replace(firstLog(l.p), cached)
 		for offset := range int64(3) {
-			s, err := l.p.Read(offset, 1<<20, true, ReadUncommitted)
+			s, err := readAt(l.p, offset, 1<<20, true, ReadUncommitted)
 			succeed(t, err)
 			l.replace(firstLog(l.p), cached[:len(records(losingRecords[0]))]) // before it is sent
 			if n, _, err := logfile.ValidPrefix(content(t, &s), offset, 4); n == 0 || err != nil {
@@ -104,11 +104,11 @@ func TestOfflineLogServesOnlyIntactBatches(t *testing.T) {
 			s.Release()
 			l.replace(firstLog(l.p), cached)
 		}
-		_, err := l.p.Read(3, 1<<20, true, ReadUncommitted)
+		_, err := readAt(l.p, 3, 1<<20, true, ReadUncommitted)
 		if !errors.Is(err, ErrStorage) || errors.Is(err, ErrCorruptMessage) {
 			t.Errorf("a read of zeros: %v", err)
 		}
-		if _, _, err := l.p.MaxTimestamp(t.Context(), ReadUncommitted); !errors.Is(err, ErrStorage) {
+		if _, _, err := l.p.Reader().MaxTimestamp(t.Context(), ReadUncommitted); !errors.Is(err, ErrStorage) {
 			t.Errorf("a lookup among zeros: %v", err)
 		}
 		l.expectWholeAfterRecovery(t)
@@ -119,14 +119,14 @@ func TestColdReadFindsAFailedWriteBack(t *testing.T) {
 	t.Parallel()
 	for _, sliced := range []bool{false, true} {
 		l := newLosingLog(t, false)
-		s, err := l.p.Read(0, 1<<20, true, ReadUncommitted)
+		s, err := readAt(l.p, 0, 1<<20, true, ReadUncommitted)
 		succeed(t, err)
 		l.loseWrites()
-		l.p.log.Segments().Active().Missed()
+		l.p.Segments().Active().Missed()
 		if sliced {
 			err = s.Load()
 		} else {
-			_, err = l.p.Read(3, 1<<20, true, ReadUncommitted)
+			_, err = readAt(l.p, 3, 1<<20, true, ReadUncommitted)
 		}
 		if !errors.Is(err, ErrStorage) {
 			t.Fatalf("a read of zeros: %v", err)
@@ -141,7 +141,7 @@ func TestErrorOfAReadersCloseTakesAnIdleLogOffline(t *testing.T) {
 	for _, network := range []bool{false, true} { // a volume of unknown type may be on the network too
 		l := newLosingLog(t, network)
 		l.loseWrites()
-		f, err := l.p.log.Segments().Active().OpenAgain()
+		f, err := l.p.Segments().Active().OpenAgain()
 		succeed(t, err)
 		if f.Close() == nil {
 			t.Fatal("the close has not got the error")
@@ -160,7 +160,7 @@ func TestRecoveryWaitsForDescriptorsOnlyOnANetworkVolume(t *testing.T) {
 	t.Parallel()
 	for _, network := range []bool{false, true} {
 		l := newLosingLog(t, network)
-		s, err := l.p.Read(0, 1, true, ReadUncommitted)
+		s, err := readAt(l.p, 0, 1, true, ReadUncommitted)
 		succeed(t, err)
 		l.failSync()
 		if err := l.p.recoverInPlace(); (err != nil) != network {
@@ -199,7 +199,7 @@ func TestReadersDoNotKeepAStickyError(t *testing.T) {
 	for offset := range int64(2) {
 		readers.Go(func() {
 			for pace.Sleep(ctx, 10*time.Microsecond) {
-				s, err := l.p.Read(offset, 1, true, ReadUncommitted)
+				s, err := readAt(l.p, offset, 1, true, ReadUncommitted)
 				if err != nil || s.Len == 0 {
 					t.Errorf("offset %d: %d bytes, %v", offset, s.Len, err)
 					return
@@ -289,7 +289,7 @@ func TestHalfCreatedFilesAreReplaced(t *testing.T) {
 			h := journaled(t, nil, func(o *Options) { o.FS, o.ReopenIntervalMs = volume, 1 })
 			p := h.partition("a", func(c *Config) { c.SegmentBytes = 1000 })
 			send := func(b []byte, origin Origin) error {
-				r, err := p.Append(b, AppendOptions{Origin: origin, AwaitsCommit: true})
+				r, err := p.AppendRecords(b, AppendOptions{Origin: origin, AwaitsCommit: true})
 				if err != nil {
 					return err
 				}
@@ -306,10 +306,10 @@ func TestHalfCreatedFilesAreReplaced(t *testing.T) {
 			})
 			end := p.HighWatermark()
 			testutil.Eventually(t, func() error {
-				if p.log.Synced() < p.log.Durable() {
-					p.log.Sync()
+				if p.Synced() < p.DurableOffset() {
+					p.Sync()
 				}
-				_, err := checkpointer.Advance(&p.log)
+				_, err := checkpointer.Advance(&p.Log)
 				return errors.Join(err, h.s.writeCheckpoints(p.logDir(), nil))
 			})
 			h.crash()

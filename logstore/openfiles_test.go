@@ -40,7 +40,7 @@ func TestOpenFilesDoNotGrowWithSegments(t *testing.T) {
 			}
 			h.restart()
 			p = h.partition("t", config)
-			if at, ok, err := p.OffsetForTimestamp(t.Context(), 1000+segments-2, ReadUncommitted); err != nil || !ok || at.Offset != segments-2 {
+			if at, ok, err := p.Reader().OffsetForTimestamp(t.Context(), 1000+segments-2, ReadUncommitted); err != nil || !ok || at.Offset != segments-2 {
 				t.Fatalf("lookup by time: %+v, %v, %v", at, ok, err)
 			}
 			atMost("after a lookup by time", 1, 2)
@@ -53,7 +53,7 @@ func TestOpenFilesDoNotGrowWithSegments(t *testing.T) {
 			p = h.partition("t", config, func(c *Config) { c.RetentionMs = 1 })
 			h.s.applyRetention()
 			atMost("after retention", 1, 0)
-			if name := layout.SegmentFile(p.log.Path(), segments-1, layout.LogSuffix); !hasDeletedFile(t, name) {
+			if name := layout.SegmentFile(p.Path(), segments-1, layout.LogSuffix); !hasDeletedFile(t, name) {
 				t.Errorf("%s was removed before file.delete.delay.ms", name)
 			}
 		})

@@ -24,7 +24,7 @@ func TestPartitionsTakeTurnsWithPageTables(t *testing.T) {
 			if got := values(t, p, 0, ReadUncommitted); len(got) != 1 || !strings.HasSuffix(got[0], value) {
 				t.Fatalf("%d records, or a wrong one", len(got))
 			}
-			s, err := p.Read(0, 1<<20, true, ReadUncommitted)
+			s, err := readAt(p, 0, 1<<20, true, ReadUncommitted)
 			testutil.Must(t, err)
 			defer s.Release()
 			return s.Mem != nil

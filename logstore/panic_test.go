@@ -17,9 +17,9 @@ func TestPanicInValidationFailsTheBatch(t *testing.T) {
 	t.Parallel()
 	p := start(t, inMemory(t)).partition(t.Name())
 	one := keyed(batch.LZ4, 1000, "k=v")
-	stop := contain.Inject("validation", p.log.Topic)
-	defer contain.Inject("recode", p.log.Topic)()
-	_, appendErr := p.Append(one, AppendOptions{})
+	stop := contain.Inject("validation", p.Topic)
+	defer contain.Inject("recode", p.Topic)()
+	_, appendErr := p.AppendRecords(one, AppendOptions{})
 	_, recodeErr := p.Recode(nil, one)
 	for _, err := range []error{appendErr, recodeErr, p.Validate(one, nil)} {
 		if !errors.Is(err, contain.ErrPanic) {
@@ -46,18 +46,18 @@ func TestPanicInTheCleanerStopsOnePartition(t *testing.T) {
 		memory := budget.New(128 << 20)
 		h := start(t, inMemory(t), func(o *Options) { o.Memory = &memory })
 		p, other := dirtyPartition(h, t.Name()), dirtyPartition(h, "other")
-		stop := contain.Inject(point, p.log.Topic)
+		stop := contain.Inject(point, p.Topic)
 		h.s.compactor.CleanDirtiest()
 		h.s.compactor.CleanDirtiest()
 		stop()
-		if !p.Uncleanable() || h.s.compactor.CleanDirtiest() || other.log.Progress.CleanedTo.Load() <= 0 {
+		if !p.Compaction.Uncleanable() || h.s.compactor.CleanDirtiest() || other.Progress.CleanedTo.Load() <= 0 {
 			t.Errorf("%s: the cleaner did not go on with only the other partition", point)
 		}
 		put(t, p, keyed(0, h.s.nowMs(), "k=v"))
 		if n := len(everything(t, p, ReadUncommitted)); n != 31 || memory.Cleaner.UsedBytes() != 0 {
 			t.Errorf("%s: %d records, %d bytes in use", point, n, memory.Cleaner.UsedBytes())
 		}
-		files, err := h.s.fs.List(p.log.Path())
+		files, err := h.s.fs.List(p.Path())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -77,8 +77,8 @@ func TestBusyLogIsWrittenOutInSlicesWithoutASync(t *testing.T) {
 	if order != "w" || ops[0].Offset != 0 || int64(ops[0].Len) != (policy.Estimate{}).SliceBytes() {
 		t.Errorf("after 400 KB: %+v", ops)
 	}
-	if p.log.Synced() != 0 {
-		t.Errorf("%d records count as synced", p.log.Synced())
+	if p.Synced() != 0 {
+		t.Errorf("%d records count as synced", p.Synced())
 	}
 }
 
@@ -100,7 +100,7 @@ func TestWriteBackSyncsOnlyAfterAllLogsAreWritten(t *testing.T) {
 		if _, order := seen.take(); order != want {
 			t.Errorf("the order is %s, want %s", order, want)
 		}
-		if slices.ContainsFunc(load.parts, func(p *Partition) bool { return p.log.Synced() != 1 }) {
+		if slices.ContainsFunc(load.parts, func(p *Partition) bool { return p.Synced() != 1 }) {
 			t.Error("a log is not synced")
 		}
 	}
@@ -119,7 +119,7 @@ func TestWaveTakesAllWaitingLogs(t *testing.T) {
 		return seen.note(op)
 	}, inWaves, unmeasured)
 	load := newCommitted(t, h, 5, policy.MaxEntryBytes)
-	_, err := h.partition("first").Append(records(strings.Repeat("v", policy.MaxEntryBytes)), AppendOptions{})
+	_, err := h.partition("first").AppendRecords(records(strings.Repeat("v", policy.MaxEntryBytes)), AppendOptions{})
 	succeed(t, err)
 	<-began
 	load.appendAll(t)
@@ -138,7 +138,7 @@ func TestFailedWriteOutIsAFailedSync(t *testing.T) {
 	for name, fail := range map[string]func(*testing.T, *Partition){
 		"write-back": func(_ *testing.T, p *Partition) { p.logDir().Commits.WriteBack() },
 		"wave": func(t *testing.T, p *Partition) {
-			r, err := p.Append(records(strings.Repeat("v", policy.MaxEntryBytes)), AppendOptions{})
+			r, err := p.AppendRecords(records(strings.Repeat("v", policy.MaxEntryBytes)), AppendOptions{})
 			succeed(t, err)
 			done := make(chan error, 1)
 			p.WhenCommitted(r.Waiter(func(err error) { done <- err }))
@@ -238,7 +238,7 @@ func (n *numbers) appendDuringWriteOut() (wait func()) {
 	}
 	n.x.fault.Store(&fault)
 	return func() {
-		if len(n.p.log.Segments().All) > 1 { // after a roll the janitor may sync first, without a write-out
+		if len(n.p.Segments().All) > 1 { // after a roll the janitor may sync first, without a write-out
 			appendOnce()
 		}
 		if err := <-appended; err != nil {
@@ -263,7 +263,7 @@ func exploreSplitSyncs(t *testing.T, x *explorer) {
 	wait := n.appendDuringWriteOut()
 	n.h.s.checkpoint()
 	wait()
-	if point := n.p.log.Progress.RecoveryPoint.Load(); point != 2 {
+	if point := n.p.Progress.RecoveryPoint.Load(); point != 2 {
 		t.Errorf("the recovery point is %d, want 2", point)
 	}
 	for range 3 {
@@ -279,11 +279,11 @@ func exploreSplitSyncs(t *testing.T, x *explorer) {
 // asAfterLargeBatches sends the next commits to the log's own files. Real ones would make each
 // crash state slow to check.
 func (n *numbers) asAfterLargeBatches() {
-	appends := locallog.ForTests(&n.p.log).Append
+	appends := locallog.ForTests(&n.p.Log).Append
 	appends.Lock()
 	defer appends.Unlock()
 	for range 20 {
-		n.p.log.Commits().Appended(0, 1<<20, false)
+		n.p.Commits().Appended(0, 1<<20, false)
 	}
 }
 
@@ -304,7 +304,7 @@ func exploreRollsInWaves(t *testing.T, x *explorer) {
 		wait()
 	}
 	x.disarm()
-	if count := len(n.p.log.Segments().All); count != 3 {
+	if count := len(n.p.Segments().All); count != 3 {
 		t.Errorf("%d segments, want 3", count)
 	}
 }
@@ -316,7 +316,7 @@ func TestSealedSegmentIsWrittenOutBeforeItsSuccessor(t *testing.T) {
 	p := h.partition("a", func(c *Config) { c.SegmentBytes, c.FlushMessages = 100, 100 })
 	put(t, p, records("first"))
 	put(t, p, records("second"))
-	log := p.log.Commits().Log()
+	log := p.Commits().Log()
 	log.WriteOut(log.End(), 1<<20)
 	ops, _ := seen.take()
 	ops = slices.DeleteFunc(ops, func(op vfs.Op) bool { return op.Kind != vfs.OpWriteOut })
@@ -352,7 +352,7 @@ func TestRollInAWaveSyncsItsDirectoryBetweenWritesAndSyncs(t *testing.T) {
 			awaitWriteBack(t, p.logDir().Commits)
 
 			// The janitor would sync the sealed segment too.
-			defer p.log.BeginCheckpoint().End()
+			defer p.BeginCheckpoint().End()
 			err := roll(p, 0)
 			succeed(t, err)
 			seen.take()
@@ -379,7 +379,7 @@ func TestFailedDirectorySyncInAWaveAcknowledgesNothing(t *testing.T) {
 	p := h.partition("a", func(c *Config) { c.SegmentBytes = 100 })
 	put(t, p, records("first"))
 	failing.Store(true)
-	r, err := p.Append(records("in a new segment"), AppendOptions{})
+	r, err := p.AppendRecords(records("in a new segment"), AppendOptions{})
 	succeed(t, err)
 	done := make(chan error, 1)
 	p.WhenCommitted(r.Waiter(func(err error) { done <- err }))
@@ -421,8 +421,8 @@ func TestRetentionDeletesInSeveralPartitionsAtOnce(t *testing.T) {
 	h.s.applyRetention()
 	armed.Store(false)
 	for _, p := range parts {
-		if count := len(p.log.Segments().All); count != 1 {
-			t.Errorf("%s has %d segments, want 1", p.log.Topic, count)
+		if count := len(p.Segments().All); count != 1 {
+			t.Errorf("%s has %d segments, want 1", p.Topic, count)
 		}
 	}
 	if arrived.Load() != 2 {

@@ -19,7 +19,7 @@ func TestOnlyADenseMissMakesASegmentCold(t *testing.T) {
 		}
 		h.restart() // nothing is young any more
 		read := func(offset int64, maxBytes int) *Slice {
-			s, err := h.partition("a").Read(offset, maxBytes, true, ReadUncommitted)
+			s, err := readAt(h.partition("a"), offset, maxBytes, true, ReadUncommitted)
 			testutil.Must(t, err)
 			return &s
 		}

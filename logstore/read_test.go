@@ -40,18 +40,18 @@ func TestReadBounds(t *testing.T) {
 		sizes = append(sizes, len(b))
 		put(t, p, b)
 	}
-	if n := len(p.log.Segments().All); n < 2 {
+	if n := len(p.Segments().All); n < 2 {
 		t.Fatalf("%d segments", n)
 	}
 	for offset := int64(0); offset < 120; offset++ {
 		first := int(offset / 2)
 		for _, maxBytes := range []int{1, sizes[first] - 1, sizes[first], sizes[first] + 1, 500, 1 << 20} {
-			s, err := p.Read(offset, maxBytes, false, ReadUncommitted)
+			s, err := readAt(p, offset, maxBytes, false, ReadUncommitted)
 			if err != nil {
 				t.Fatal(err)
 			}
 			// The way of event loops, which looks into the map, finds the same.
-			if w, err := p.ReadNoWait(offset, maxBytes, false, ReadUncommitted); err != nil || w.Offset != s.Offset || w.Len != s.Len {
+			if w, err := readNoWait(p, offset, maxBytes, false, ReadUncommitted); err != nil || w.Offset != s.Offset || w.Len != s.Len {
 				t.Fatalf("offset %d, %d bytes asked: %d bytes at %d without waiting, %v; %d at %d came", offset, maxBytes, w.Len, w.Offset, err, s.Len, s.Offset)
 			} else {
 				w.Release()
@@ -60,7 +60,7 @@ func TestReadBounds(t *testing.T) {
 				if s.Len != 0 {
 					t.Fatalf("offset %d, %d bytes asked, %d came", offset, maxBytes, s.Len)
 				}
-				if s, err = p.Read(offset, maxBytes, true, ReadUncommitted); err != nil || s.Len != sizes[first] {
+				if s, err = readAt(p, offset, maxBytes, true, ReadUncommitted); err != nil || s.Len != sizes[first] {
 					t.Fatalf("offset %d with minOneBatch: %d bytes, %v, the batch has %d", offset, s.Len, err, sizes[first])
 				}
 			}
@@ -78,7 +78,7 @@ func TestReadBounds(t *testing.T) {
 				}
 				rest = after
 			}
-			if s.Len+sizes[min(first+n, 59)] <= maxBytes && first+n < 60 && p.log.Segments().Find(int64(2*(first+n))) == p.log.Segments().Find(offset) {
+			if s.Len+sizes[min(first+n, 59)] <= maxBytes && first+n < 60 && p.Segments().Find(int64(2*(first+n))) == p.Segments().Find(offset) {
 				t.Fatalf("offset %d: %d bytes for %d, and the next batch of %d would have fitted", offset, s.Len, maxBytes, sizes[first+n])
 			}
 			if !s.Resident() {
@@ -90,11 +90,11 @@ func TestReadBounds(t *testing.T) {
 		}
 	}
 	for _, offset := range []int64{-1, 121, 1 << 40} {
-		if _, err := p.Read(offset, 100, true, ReadUncommitted); !errors.Is(err, ErrOffsetOutOfRange) {
+		if _, err := readAt(p, offset, 100, true, ReadUncommitted); !errors.Is(err, ErrOffsetOutOfRange) {
 			t.Fatalf("offset %d: %v", offset, err)
 		}
 	}
-	if s, err := p.Read(120, 100, true, ReadUncommitted); err != nil || s.Len != 0 {
+	if s, err := readAt(p, 120, 100, true, ReadUncommitted); err != nil || s.Len != 0 {
 		t.Fatalf("at the end: %d %v", s.Len, err)
 	}
 }
@@ -118,7 +118,7 @@ func TestPinnedReaders(t *testing.T) {
 			for !stop.Load() {
 				at := p.LogStartOffset()
 				at += rng.Int64N(1 + p.HighWatermark() - at)
-				s, err := p.Read(at, rng.IntN(2000), true, ReadUncommitted)
+				s, err := readAt(p, at, rng.IntN(2000), true, ReadUncommitted)
 				if errors.Is(err, ErrOffsetOutOfRange) {
 					continue // retention was faster
 				}
@@ -190,7 +190,7 @@ func TestTimeLookup(t *testing.T) {
 			put(t, p, build(&b))
 		}
 		find := func(stamp int64) (int64, int64) {
-			r, ok, err := p.OffsetForTimestamp(context.Background(), ms+stamp, ReadUncommitted)
+			r, ok, err := p.Reader().OffsetForTimestamp(context.Background(), ms+stamp, ReadUncommitted)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -199,7 +199,7 @@ func TestTimeLookup(t *testing.T) {
 			}
 			return r.Offset, r.TimestampMs - ms
 		}
-		if _, ok, err := p.MaxTimestamp(context.Background(), ReadUncommitted); ok || err != nil {
+		if _, ok, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted); ok || err != nil {
 			t.Fatalf("an empty log has no largest timestamp: %v %v", ok, err)
 		}
 		add(0, 10, 30, 20)
@@ -212,7 +212,7 @@ func TestTimeLookup(t *testing.T) {
 					t.Errorf("%s, codec %d: at %d: offset %d with %d, want %d with %d", when, codec, c[0], o, s, c[1], c[2])
 				}
 			}
-			r, ok, err := p.MaxTimestamp(context.Background(), ReadUncommitted)
+			r, ok, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted)
 			if err != nil || !ok || r.Offset != 5 || r.TimestampMs != ms+60 {
 				t.Errorf("%s, codec %d: largest timestamp %+v %v %v", when, codec, r, ok, err)
 			}
@@ -225,7 +225,7 @@ func TestTimeLookup(t *testing.T) {
 		p = h.partition(fmt.Sprint("a", codec))
 		check("after a stop")
 		add(5, 69, 63, 69, 61)
-		if r, ok, err := p.MaxTimestamp(context.Background(), ReadUncommitted); err != nil || !ok || r.Offset != 8 {
+		if r, ok, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted); err != nil || !ok || r.Offset != 8 {
 			t.Errorf("codec %d: the first of several that share it: %+v %v %v", codec, r, ok, err)
 		}
 	}
@@ -243,7 +243,7 @@ func TestLogAppendTime(t *testing.T) {
 	if r.LogAppendTimeMs < before {
 		t.Fatalf("%+v", r)
 	}
-	s, err := p.Read(0, 1000, true, ReadUncommitted)
+	s, err := readAt(p, 0, 1000, true, ReadUncommitted)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -252,7 +252,7 @@ func TestLogAppendTime(t *testing.T) {
 	if err := v.Validate(); err != nil || v.TimestampType() != batch.LogAppendTime || v.MaxTimestamp() != r.LogAppendTimeMs {
 		t.Fatalf("%v %d", err, v.MaxTimestamp())
 	}
-	if o, ok, err := p.OffsetForTimestamp(context.Background(), before, ReadUncommitted); err != nil || !ok || o.Offset != 0 || o.TimestampMs != r.LogAppendTimeMs {
+	if o, ok, err := p.Reader().OffsetForTimestamp(context.Background(), before, ReadUncommitted); err != nil || !ok || o.Offset != 0 || o.TimestampMs != r.LogAppendTimeMs {
 		t.Fatalf("%+v %v %v", o, ok, err)
 	}
 }
@@ -308,7 +308,7 @@ func TestDeleteRecords(t *testing.T) {
 	if low, err := p.DeleteRecords(3); err != nil || low != 7 {
 		t.Fatalf("below the start: %d %v", low, err)
 	}
-	if _, err := p.Read(6, 100, true, ReadUncommitted); !errors.Is(err, ErrOffsetOutOfRange) {
+	if _, err := readAt(p, 6, 100, true, ReadUncommitted); !errors.Is(err, ErrOffsetOutOfRange) {
 		t.Fatalf("a read below the start: %v", err)
 	}
 	expect(t, p, "7", "8", "9")
@@ -339,14 +339,14 @@ func TestDeletedTopicNeverComesBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.s.checkpoint()
-	pinned, err := p.Read(5, 1000, true, ReadUncommitted)
+	pinned, err := readAt(p, 5, 1000, true, ReadUncommitted)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := h.s.Delete("a", 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Append(records("x"), AppendOptions{}); !errors.Is(err, ErrClosed) {
+	if _, err := p.AppendRecords(records("x"), AppendOptions{}); !errors.Is(err, ErrClosed) {
 		t.Fatalf("append to a deleted partition: %v", err)
 	}
 	if v, _, err := batch.Next(pinned.Mem); err != nil || v.Validate() != nil {
@@ -425,7 +425,7 @@ func TestNoAllocations(t *testing.T) {
 	w.Done = func(_ *Waiter, err error) { done <- err }
 	one := func() {
 		batch.View(plain).SetBaseOffset(0)
-		r, err := p.Append(plain, AppendOptions{})
+		r, err := p.AppendRecords(plain, AppendOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -449,7 +449,7 @@ func TestNoAllocations(t *testing.T) {
 		put32(v[53:], sequence)
 		sequence++
 		fixCRC(v)
-		if _, err := p.Append(idempotent, AppendOptions{}); err != nil {
+		if _, err := p.AppendRecords(idempotent, AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -461,10 +461,10 @@ func TestNoAllocations(t *testing.T) {
 	offset := int64(0)
 	if n := testing.AllocsPerRun(2000, func() {
 		for _, iso := range []Isolation{ReadUncommitted, ReadCommitted} {
-			s, err := p.ReadNoWait(offset, 5000, true, iso)
+			s, err := readNoWait(p, offset, 5000, true, iso)
 			first := errors.Is(err, ErrWouldBlock) // nobody has looked into the index yet
 			if first {
-				s, err = p.Read(offset, 5000, true, iso)
+				s, err = readAt(p, offset, 5000, true, iso)
 			}
 			if err != nil || s.Len == 0 || !first && !s.Resident() {
 				t.Fatalf("%d bytes, %v", s.Len, err)
@@ -497,7 +497,7 @@ func TestAfterAMissReadersLeaveTheLoop(t *testing.T) {
 	h.restart() // nothing is young any more
 	p = h.partition("a")
 	read := func(offset int64) error {
-		s, err := p.ReadNoWait(offset, 50_000, true, ReadUncommitted)
+		s, err := readNoWait(p, offset, 50_000, true, ReadUncommitted)
 		defer s.Release()
 		if err == nil && !s.Resident() {
 			return ErrWouldBlock
@@ -506,7 +506,7 @@ func TestAfterAMissReadersLeaveTheLoop(t *testing.T) {
 	}
 	mayWait := func() {
 		t.Helper()
-		s, err := p.Read(0, 50_000, true, ReadUncommitted)
+		s, err := readAt(p, 0, 50_000, true, ReadUncommitted)
 		if err != nil || s.Len == 0 {
 			t.Fatalf("who may wait: %d bytes, %v", s.Len, err)
 		}
@@ -525,7 +525,7 @@ func TestAfterAMissReadersLeaveTheLoop(t *testing.T) {
 		t.Fatalf("an index that nobody has looked into for long: %v", err)
 	}
 	mayWait()
-	p.log.Segments().Active().Missed()
+	p.Segments().Active().Missed()
 	if err := read(0); !errors.Is(err, ErrWouldBlock) {
 		t.Fatalf("after a miss: %v", err)
 	}
@@ -555,7 +555,7 @@ func TestWarmSlices(t *testing.T) {
 		o.Clock = func() time.Time { return time.Now().Add(time.Duration(laterMs.Load()) * time.Millisecond) }
 	}).partition("a")
 	put(t, p, records("x"))
-	s, err := p.Read(0, 1000, true, ReadUncommitted)
+	s, err := readAt(p, 0, 1000, true, ReadUncommitted)
 	defer s.Release()
 	if err != nil || s.Len == 0 || !s.Warm() {
 		t.Fatalf("%d bytes that never left memory are not warm: %v", s.Len, err)
@@ -571,7 +571,7 @@ func TestWarmSlices(t *testing.T) {
 	if err := unix.Munmap(absent.Mem); err != nil {
 		t.Error(err)
 	}
-	p.log.Segments().Active().Missed()
+	p.Segments().Active().Missed()
 	if laterMs.Add(2 * limits.ColdReaderMs); !s.Resident() || s.Warm() {
 		t.Errorf("what readahead may have brought: resident %v, warm %v", s.Resident(), s.Warm())
 	}
@@ -587,10 +587,10 @@ func TestMisfitIsLookedForOnce(t *testing.T) {
 	put(t, h.partition("a"), records("s"))
 	h.restart() // nothing is young any more
 	p := h.partition("a")
-	if s, err := p.Read(0, size-1, false, ReadUncommitted); err != nil || s.Len != 0 {
+	if s, err := readAt(p, 0, size-1, false, ReadUncommitted); err != nil || s.Len != 0 {
 		t.Fatalf("%d bytes, %v", s.Len, err)
 	}
-	p.log.Segments().Active().Missed()
+	p.Segments().Active().Missed()
 	for _, c := range []struct {
 		offset      int64
 		maxBytes    int
@@ -602,7 +602,7 @@ func TestMisfitIsLookedForOnce(t *testing.T) {
 		{0, size - 1, true, ErrWouldBlock},
 		{1, size - 1, false, ErrWouldBlock},
 	} {
-		if s, err := p.ReadNoWait(c.offset, c.maxBytes, c.minOneBatch, ReadUncommitted); !errors.Is(err, c.want) || s.Len != 0 {
+		if s, err := readNoWait(p, c.offset, c.maxBytes, c.minOneBatch, ReadUncommitted); !errors.Is(err, c.want) || s.Len != 0 {
 			t.Errorf("%+v: %d bytes, %v", c, s.Len, err)
 		}
 	}

@@ -84,9 +84,9 @@ func TestRecordsInUnwrittenBlocksAreKept(t *testing.T) {
 				config := func(c *Config) { c.FlushMessages = messages }
 				p := d.partition("a", config)
 				put(t, p, records("before"))
-				p.log.Sync()
+				p.Sync()
 				put(t, p, records(severalBlocks))
-				d.failSync(layout.LogSuffix, p.log.Sync)
+				d.failSync(layout.LogSuffix, p.Sync)
 				restore(d, p)
 				put(t, d.partition("a", config), records("after"))
 				d.stop()
@@ -102,10 +102,10 @@ func TestBatchOfAFailedCommitIsDurableIfAStartKeepsIt(t *testing.T) {
 	d := newUnwrittenDisk(t)
 	p := d.partition("a")
 	put(t, p, records("in the journal"))
-	p.log.Sync()
+	p.Sync()
 	large := strings.Repeat("v", policy.MaxEntryBytes)
 	d.failSync(layout.LogSuffix, func() {
-		_, err := p.Append(produced(7, 0, 0, false, large), AppendOptions{})
+		_, err := p.AppendRecords(produced(7, 0, 0, false, large), AppendOptions{})
 		succeed(t, err)
 		if awaitErr(p, 2) == nil {
 			t.Fatal("the commit succeeded")
@@ -123,7 +123,7 @@ func TestJournalIsKeptOverAFailureAtEachStepOfTheCopy(t *testing.T) {
 		d := newUnwrittenDisk(t)
 		p := d.partition("a")
 		put(t, p, records(severalBlocks))
-		d.failSync(layout.LogSuffix, p.log.Sync)
+		d.failSync(layout.LogSuffix, p.Sync)
 		var count atomic.Int64
 		fail := func(op vfs.Op) error {
 			if count.Add(1) != step {
@@ -142,7 +142,7 @@ func TestJournalIsKeptOverAFailureAtEachStepOfTheCopy(t *testing.T) {
 		if err != nil {
 			succeed(t, p.recoverInPlace())
 		}
-		d.expectOnDisk(layout.SegmentFile(p.log.Path(), 0, layout.LogSuffix))
+		d.expectOnDisk(layout.SegmentFile(p.Path(), 0, layout.LogSuffix))
 		d.stop()
 	}
 }
@@ -160,7 +160,7 @@ func TestIndexesInUnwrittenBlocksAreReplaced(t *testing.T) {
 				d.crash()
 			}
 			d.stop()
-			d.expectOnDisk(layout.SegmentFile(p.log.Path(), 0, suffix))
+			d.expectOnDisk(layout.SegmentFile(p.Path(), 0, suffix))
 		}
 	}
 }
@@ -172,12 +172,12 @@ func TestTransactionIndexInUnwrittenBlocksIsReplaced(t *testing.T) {
 	put(t, p, produced(7, 0, 0, true, "aborted"))
 	d.failSync(layout.TxnIndexSuffix, func() {
 		marker := batch.EndTxnMarker(nil, 7, 0, false, 1, 1000)
-		_, err := p.Append(marker, AppendOptions{Origin: OriginCoordinator})
+		_, err := p.AppendRecords(marker, AppendOptions{Origin: OriginCoordinator})
 		succeed(t, err)
-		p.log.Sync()
+		p.Sync()
 	})
 	d.crash()
-	d.expectOnDisk(layout.SegmentFile(p.log.Path(), 0, layout.TxnIndexSuffix))
+	d.expectOnDisk(layout.SegmentFile(p.Path(), 0, layout.TxnIndexSuffix))
 }
 
 func TestInventoryInUnwrittenBlocksIsReplaced(t *testing.T) {
@@ -185,7 +185,7 @@ func TestInventoryInUnwrittenBlocksIsReplaced(t *testing.T) {
 	d := newUnwrittenDisk(t)
 	d.partition("a")
 	p := d.partition("b")
-	name := filepath.Join(p.Dir(), layout.InventoryName)
+	name := filepath.Join(p.Dir().Path, layout.InventoryName)
 	d.mem.LeaveUnwritten(name) // an earlier process got the error
 	d.s.delist(checkpoint.Key{Topic: "a"})
 	d.expectOnDisk(name)

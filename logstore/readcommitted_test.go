@@ -32,12 +32,12 @@ func TestAbortedCoverASliceThatOutranItsReader(t *testing.T) {
 	abortOne(t, p, 1)
 	stale := p.LastStableOffset()
 	abortOne(t, p, 2)
-	s, err := p.Read(0, 1<<20, true, ReadCommitted)
+	s, err := readAt(p, 0, 1<<20, true, ReadCommitted)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Release()
-	aborted, err := p.AbortedWithin(&s, 0, stale, nil)
+	aborted, err := p.Reader().Aborted(&s, 0, stale, nil)
 	if got := abortedProducers(aborted); err != nil || !slices.Equal(got, []int64{1, 2}) || s.VisibleEnd != 4 {
 		t.Fatalf("producers %v up to offset %d, %v; want 1 and 2 up to 4", got, s.VisibleEnd, err)
 	}
@@ -54,11 +54,11 @@ func TestAbortedOfARemovedSegmentAreAnError(t *testing.T) {
 		p := h.partition("a", func(c *Config) { c.SegmentBytes = 200 })
 		abortOne(t, p, 1)
 		abortOne(t, p, 2)
-		s, err := p.Read(0, 1<<20, true, ReadCommitted)
+		s, err := readAt(p, 0, 1<<20, true, ReadCommitted)
 		if err = errors.Join(err, remove(h, p)); err != nil {
 			t.Fatal(err)
 		}
-		if aborted, err := p.AbortedWithin(&s, 0, s.VisibleEnd, nil); err == nil {
+		if aborted, err := p.Reader().Aborted(&s, 0, s.VisibleEnd, nil); err == nil {
 			t.Errorf("%s: the records of producer 1 come with the aborted producers %v", name, abortedProducers(aborted))
 		}
 		s.Release()
@@ -80,7 +80,7 @@ func TestReadWithAbortedNoticesRetention(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			testutil.Await(t, "the first segment leaves the log", func() bool { return p.log.Segments().All[0].BaseOffset == 2 })
+			testutil.Await(t, "the first segment leaves the log", func() bool { return p.Segments().All[0].BaseOffset == 2 })
 		}
 		return nil
 	}}
@@ -92,7 +92,7 @@ func TestReadWithAbortedNoticesRetention(t *testing.T) {
 	h.restart()
 	p = h.partition("a", small)
 	armed.Store(p)
-	s, aborted, err := p.ReadWithAborted(0, 1<<20, true, false, nil)
+	s, aborted, err := p.Reader().ReadWithAborted(ReadRequest{Offset: 0, MaxBytes: 1 << 20, MinOneBatch: true}, nil)
 	defer s.Release()
 	if !errors.Is(err, ErrOffsetOutOfRange) {
 		t.Fatalf("%d bytes with the aborted producers %v, %v; want offset out of range", s.Len, abortedProducers(aborted), err)

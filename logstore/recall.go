@@ -24,12 +24,12 @@ func recallDue(s *Store, upMs int64) {
 			continue
 		}
 		p.recallAtMs.Store(0)
-		if err := handover.Recall(&p.log); err == nil {
+		if err := handover.Recall(&p.Log); err == nil {
 			done++
 		} else if s.fence.Err() == nil {
 			s.shared.warnings.Warn(s.logger, "cannot recall a moved partition; "+
 				"it may pause if its previous leader's node dies",
-				"topic", p.log.Topic, "partition", p.log.Partition, "error", err)
+				"topic", p.Topic, "partition", p.ID, "error", err)
 		}
 	}
 	if done == 0 {

@@ -75,7 +75,7 @@ func TestRecallReplacesSmallFilesOnceAndChangesNothing(t *testing.T) {
 	a.release(b, 1)
 	released := b.s.upMs()
 	p = b.adopt(1)
-	before := v.contents(t, p.log.Path())
+	before := v.contents(t, p.Path())
 
 	if got := v.recallAt(b.s, released+recallDelayMs-1); len(got) > 0 {
 		t.Errorf("replaced too early: %v", got)
@@ -91,13 +91,13 @@ func TestRecallReplacesSmallFilesOnceAndChangesNothing(t *testing.T) {
 	if got := v.recallAt(b.s, math.MaxInt64); len(got) > 0 {
 		t.Errorf("replaced again: %v", got)
 	}
-	if after := v.contents(t, p.log.Path()); !maps.Equal(before, after) {
+	if after := v.contents(t, p.Path()); !maps.Equal(before, after) {
 		t.Errorf("the files were %q, and are %q", before, after)
 	}
 
 	h.write(t, p, 6)
 	b.release(a, 2)
-	testutil.Must(t, handover.Recall(&p.log)) // it may come after the partition has left
+	testutil.Must(t, handover.Recall(&p.Log)) // it may come after the partition has left
 	h.expect(t, a.adopt(2))
 	b.expectQuiet()
 }
@@ -125,7 +125,7 @@ func TestRecallBesideAppendsAndReleases(t *testing.T) {
 		go func() {
 			var err error
 			for err == nil && p.Err() == nil {
-				err = handover.Recall(&p.log)
+				err = handover.Recall(&p.Log)
 			}
 			failed <- err
 		}()

@@ -22,7 +22,7 @@ import (
 func TestLargeFilesGoInSteps(t *testing.T) {
 	for name, remove := range map[string]func(*Store, *Partition) error{
 		"records": func(_ *Store, p *Partition) error { _, err := p.DeleteRecords(-1); return err },
-		"topic":   func(s *Store, p *Partition) error { return s.Delete(p.Topic(), 0) },
+		"topic":   func(s *Store, p *Partition) error { return s.Delete(p.Topic, 0) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			var cuts, upMs atomic.Int64
@@ -68,10 +68,10 @@ func TestLargeFilesGoInSteps(t *testing.T) {
 // largeSegment fills a log until its first segment is sealed, and large enough to go in steps.
 func largeSegment(t *testing.T, h *harness) *Partition {
 	p := h.partition("a", func(c *Config) { c.FileDeleteDelayMs, c.SegmentBytes = 0, int32(2*vfs.LargestFolioBytes) })
-	for len(p.log.Segments().All) < 2 {
+	for len(p.Segments().All) < 2 {
 		put(t, p, records(strings.Repeat("x", 900_000)))
 	}
-	if err := checkpointer.WriteSeals(&p.log); err != nil {
+	if err := checkpointer.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -92,7 +92,7 @@ func TestFullDiskEndsTheSteps(t *testing.T) {
 		}}
 	})
 	p := largeSegment(t, h)
-	if _, err := p.DeleteRecords(p.log.Segments().Active().BaseOffset); err != nil {
+	if _, err := p.DeleteRecords(p.Segments().Active().BaseOffset); err != nil {
 		t.Fatal(err)
 	}
 	testutil.Eventually(t, func() error {
@@ -104,7 +104,7 @@ func TestFullDiskEndsTheSteps(t *testing.T) {
 	h.s.diskFull()
 	goOn()
 	testutil.Eventually(t, func() error {
-		if left, err := filepath.Glob(filepath.Join(p.log.Path(), "*.deleted")); err != nil || len(left) > 0 {
+		if left, err := filepath.Glob(filepath.Join(p.Path(), "*.deleted")); err != nil || len(left) > 0 {
 			return fmt.Errorf("left: %q, %v", left, err)
 		}
 		return nil
@@ -129,7 +129,7 @@ func TestDeleteRecordsWaitsForItsRoom(t *testing.T) {
 		}}
 	})
 	p := largeSegment(t, h)
-	all := p.log.Segments().All
+	all := p.Segments().All
 	fills.Store(new(all[0].Path(".log")))
 	if start, err := p.DeleteRecords(all[1].BaseOffset); err != nil || start != all[1].BaseOffset {
 		t.Errorf("the log starts at %d, want %d: %v", start, all[1].BaseOffset, err)

@@ -11,15 +11,15 @@ import (
 // and changes nothing but the batch.
 func (p *Partition) containValidation(err *error) {
 	if cause := recover(); cause != nil {
-		*err = contain.Request.Recovered(p.store.logger, cause, "topic", p.log.Topic, "partition", p.log.Partition)
+		*err = contain.Request.Recovered(p.store.logger, cause, "topic", p.Topic, "partition", p.ID)
 	}
 }
 
 // validate sets a.Info. It leaves out what an earlier attempt has done.
 func (p *Partition) validate(a *locallog.Append, o *AppendOptions) (err error) {
 	defer p.containValidation(&err)
-	contain.Point("validation", p.log.Topic)
-	rules := locallog.Rules(&p.log, a.Config, a.Origin)
+	contain.Point("validation", p.Topic)
+	rules := locallog.Rules(&p.Log, a.Config, a.Origin)
 	rules.Stamped, rules.Validated = o.Stamped, o.Validated
 	a.Info, err = validate.Records(a.Records, &rules, a.NowMs)
 	return err
@@ -29,8 +29,8 @@ func (p *Partition) validate(a *locallog.Append, o *AppendOptions) (err error) {
 // one for Refused of that Append, except batch.ErrOverBudget. On an event loop, pass a budget with NoWait.
 func (p *Partition) Validate(one []byte, budget *batch.Budget) (err error) {
 	defer p.containValidation(&err)
-	contain.Point("validation", p.log.Topic)
-	rules := locallog.Rules(&p.log, p.log.Config(), locallog.FromClient)
+	contain.Point("validation", p.Topic)
+	rules := locallog.Rules(&p.Log, p.Config(), locallog.FromClient)
 	rules.Budget = budget
 	info, err := validate.Check(one, &rules, p.store.nowMs())
 	if err == nil && info.Decoded {
@@ -41,7 +41,7 @@ func (p *Partition) Validate(one []byte, budget *batch.Budget) (err error) {
 
 // WantsRecode says whether a client's batch is in another codec than the topic's compression.type.
 func (p *Partition) WantsRecode(one []byte) bool {
-	c := p.log.Config()
+	c := p.Config()
 	return c.Recode && batch.View(one).Compression() != c.Encoding.Codec
 }
 
@@ -52,9 +52,9 @@ func (p *Partition) Recode(dst, one []byte) ([]byte, error) { return p.RecodeWit
 // RecodeWithin is Recode that counts what it decompresses against a budget.
 func (p *Partition) RecodeWithin(dst, one []byte, budget *batch.Budget) (_ []byte, err error) {
 	defer p.containValidation(&err)
-	contain.Point("recode", p.log.Topic)
-	c := p.log.Config()
-	rules := locallog.Rules(&p.log, c, locallog.FromClient)
+	contain.Point("recode", p.Topic)
+	c := p.Config()
+	rules := locallog.Rules(&p.Log, c, locallog.FromClient)
 	rules.Budget = budget
 	out, err := validate.Recode(dst, one, &rules, c.Encoding, p.store.nowMs())
 	if err == nil {

@@ -99,8 +99,8 @@ func (s *Store) abandon(d *logDir, reason error) error {
 	defer s.mu.Unlock()
 	for _, p := range s.All() {
 		if p.logDir() == d {
-			s.publish(p.log.Key(), nil)
-			p.log.Close()
+			s.publish(p.Key(), nil)
+			p.Close()
 		}
 	}
 	maps.DeleteFunc(s.broken, func(_ checkpoint.Key, b *broken) bool { return b.dir == d })
@@ -148,8 +148,8 @@ func (s *Store) settleJournal(d *logDir, st *volume.State) error {
 // waitingForSpace returns the logs of d whose recovery has left records in the journal.
 func (s *Store) waitingForSpace(d *logDir) (logs []commit.Log) {
 	for _, p := range s.All() {
-		if p.logDir() == d && p.log.Synced() < p.log.Durable() {
-			logs = append(logs, p.log.Commits().Log())
+		if p.logDir() == d && p.Synced() < p.DurableOffset() {
+			logs = append(logs, p.Commits().Log())
 		}
 	}
 	return logs
@@ -158,22 +158,22 @@ func (s *Store) waitingForSpace(d *logDir) (logs []commit.Log) {
 // openPartition recovers one directory and puts it in the map; a failure takes only this partition down.
 func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *volume.State) {
 	p := s.newPartition(d, key, path)
-	t := d.opener.Task(&p.log, path)
+	t := d.opener.Task(&p.Log, path)
 	st.Tell(key, t)
-	err := d.opener.Open(&p.log, t)
+	err := d.opener.Open(&p.Log, t)
 	if err == nil && t.Gaps > 0 {
 		p.enlist() // so that missing first segments are reported once
 	}
 	if err == nil {
-		reopen.WriteLargeSnapshots(&p.log, t)
+		reopen.WriteLargeSnapshots(&p.Log, t)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was := s.broken[key]
 	delete(s.broken, key)
 	if other := s.Get(key.Topic, key.Partition); err == nil && other != nil {
-		err = fmt.Errorf("the partition is in %s, too, and is served from neither: move one of them away", other.log.Path())
-		p.log.Close()
+		err = fmt.Errorf("the partition is in %s, too, and is served from neither: move one of them away", other.Path())
+		p.Close()
 		if t.Unwritten == nil {
 			recovered := *st
 			recovered.Journal = nil // what it had is in the files

@@ -36,7 +36,7 @@ func TestTimestampsOutOfBoundsNameTheirRecords(t *testing.T) {
 	}
 	now := time.Now().UnixMilli()
 	records := rejectedBatch(t, batch.Gzip, batch.Record{TimestampMs: now - 60_000}, batch.Record{TimestampMs: now}, batch.Record{TimestampMs: now + 7_200_000})
-	_, err = p.Append(records, AppendOptions{})
+	_, err = p.AppendRecords(records, AppendOptions{})
 	var rejected *RejectedError
 	if !errors.Is(err, ErrInvalidTimestamp) || !errors.As(err, &rejected) {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestCompactedTopicsWantKeys(t *testing.T) {
 	now := time.Now().UnixMilli()
 	keyed, keyless := batch.Record{TimestampMs: now, Key: []byte{}}, batch.Record{TimestampMs: now}
 	for _, codec := range []batch.Compression{batch.None, batch.Zstd} {
-		_, err = p.Append(rejectedBatch(t, codec, keyed, keyless), AppendOptions{})
+		_, err = p.AppendRecords(rejectedBatch(t, codec, keyed, keyless), AppendOptions{})
 		var rejected *RejectedError
 		if !errors.Is(err, ErrInvalidRecord) || !errors.As(err, &rejected) {
 			t.Fatal(err)
@@ -70,7 +70,7 @@ func TestCompactedTopicsWantKeys(t *testing.T) {
 		if len(rejected.Records) != 1 || rejected.Records[0].BatchIndex != 1 || !strings.Contains(rejected.Message, "due to 1 record errors") {
 			t.Fatalf("%+v", rejected)
 		}
-		if _, err := p.Append(rejectedBatch(t, codec, keyed), AppendOptions{}); err != nil {
+		if _, err := p.AppendRecords(rejectedBatch(t, codec, keyed), AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -110,7 +110,7 @@ func TestBatchesThatSayABrokerStampedThem(t *testing.T) {
 		{onAppend, stamped(batch.None, now-3000), fmt.Sprintf("Invalid timestamp type in message DefaultRecord(offset=0, timestamp=%d, key=1 bytes, value=0 bytes). Producer should not set timestamp type to LogAppendTime.", now-3000)},
 		{onAppend, stamped(batch.Zstd, now-3000), fmt.Sprintf("Invalid timestamp type in message PartialDefaultRecord(offset=0, timestamp=%d, key=1 bytes, value=-1 bytes). Producer should not set timestamp type to LogAppendTime.", now-3000)},
 	} {
-		r, err := c.p.Append(c.batch, AppendOptions{})
+		r, err := c.p.AppendRecords(c.batch, AppendOptions{})
 		var rejected *RejectedError
 		switch {
 		case c.message == "" && err != nil:
@@ -131,7 +131,7 @@ func TestBatchesThatSayABrokerStampedThem(t *testing.T) {
 		v := batch.View(rejectedBatch(t, batch.None, batch.Record{TimestampMs: now}))
 		v[21], v[22] = 0x80, 0x80
 		binary.BigEndian.PutUint32(v[17:], crc32c.Sum(v[21:]))
-		if _, err := c.p.Append(v, AppendOptions{}); err != nil || v.Attributes() != c.want || !v.VerifyCRC() {
+		if _, err := c.p.AppendRecords(v, AppendOptions{}); err != nil || v.Attributes() != c.want || !v.VerifyCRC() {
 			t.Fatalf("%v, attributes %#x, want %#x", err, v.Attributes(), c.want)
 		}
 	}
@@ -149,7 +149,7 @@ func TestRecordsOfCompactedTopics(t *testing.T) {
 	}
 	now := time.Now().UnixMilli()
 	for _, codec := range []batch.Compression{batch.None, batch.Gzip} {
-		_, err = p.Append(rejectedBatch(t, codec, batch.Record{TimestampMs: now + 90_000}, batch.Record{TimestampMs: now + 90_000, Key: []byte("k")}), AppendOptions{})
+		_, err = p.AppendRecords(rejectedBatch(t, codec, batch.Record{TimestampMs: now + 90_000}, batch.Record{TimestampMs: now + 90_000, Key: []byte("k")}), AppendOptions{})
 		var rejected *RejectedError
 		if !errors.Is(err, ErrInvalidTimestamp) || !errors.As(err, &rejected) || len(rejected.Records) != 2 ||
 			rejected.Records[0].Message != "Compacted topic cannot accept message without key in topic partition t-0" || !strings.HasPrefix(rejected.Records[1].Message, "Timestamp ") {
@@ -157,7 +157,7 @@ func TestRecordsOfCompactedTopics(t *testing.T) {
 		}
 		v := batch.View(rejectedBatch(t, codec, batch.Record{TimestampMs: now, Key: []byte("k")}))
 		v.SetMaxTimestamp(now + 90_000)
-		if _, err := p.Append(v, AppendOptions{}); err != nil || v.MaxTimestamp() != now || v.Validate() != nil {
+		if _, err := p.AppendRecords(v, AppendOptions{}); err != nil || v.MaxTimestamp() != now || v.Validate() != nil {
 			t.Fatalf("%v, largest timestamp %d, want %d", err, v.MaxTimestamp(), now)
 		}
 		v = batch.View(rejectedBatch(t, codec, batch.Record{TimestampMs: now, Key: []byte("k")}))
@@ -165,7 +165,7 @@ func TestRecordsOfCompactedTopics(t *testing.T) {
 			v[batch.HeaderBytes+i] = 0x55
 		}
 		binary.BigEndian.PutUint32(v[17:], crc32c.Sum(v[21:]))
-		if _, err := p.Append(v, AppendOptions{}); !errors.Is(err, ErrInvalidRecord) {
+		if _, err := p.AppendRecords(v, AppendOptions{}); !errors.Is(err, ErrInvalidRecord) {
 			t.Fatalf("bytes that are no records: %v", err)
 		}
 	}
@@ -186,19 +186,19 @@ func TestUnverifiedComesFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	large := produced(7, 0, 0, true, strings.Repeat("x", 400))
-	if r, err := p.Append(large, AppendOptions{Verify: true}); !errors.Is(err, ErrUnverified) || r.LogAppendTimeMs != -1 {
+	if r, err := p.AppendRecords(large, AppendOptions{Verify: true}); !errors.Is(err, ErrUnverified) || r.LogAppendTimeMs != -1 {
 		t.Fatalf("too large: %+v %v", r, err)
 	}
-	guard := p.BeginVerification(7, 0, 0, true)
-	if _, err := p.Append(large, AppendOptions{Verify: true, Guard: guard}); !errors.Is(err, ErrMessageTooLarge) {
+	guard := p.Producers().BeginVerification(7, 0, 0, true)
+	if _, err := p.AppendRecords(large, AppendOptions{Verify: true, Guard: guard}); !errors.Is(err, ErrMessageTooLarge) {
 		t.Fatalf("too large, verified: %v", err)
 	}
 	small := produced(7, 0, 0, true, "x")
-	r, err := p.Append(small, AppendOptions{Verify: true})
+	r, err := p.AppendRecords(small, AppendOptions{Verify: true})
 	if !errors.Is(err, ErrUnverified) || r.LogAppendTimeMs < 0 {
 		t.Fatalf("%+v %v", r, err)
 	}
-	r, err = p.Append(small, AppendOptions{Verify: true, Guard: guard, Stamped: true})
+	r, err = p.AppendRecords(small, AppendOptions{Verify: true, Guard: guard, Stamped: true})
 	if v := batch.View(small); err != nil || v.TimestampType() != batch.LogAppendTime || v.MaxTimestamp() != r.LogAppendTimeMs || v.Validate() != nil {
 		t.Fatalf("%+v %v", r, err)
 	}

@@ -39,7 +39,7 @@ func (s *Store) Release(l Lead, toLogDir string) error {
 	defer done()
 	to := IncomingPath(toLogDir, l)
 	p := s.Get(l.Topic, l.Partition)
-	if p == nil || p.log.TopicID != l.TopicID {
+	if p == nil || p.TopicID != l.TopicID {
 		there, err := uncached.At(s.fs, filepath.Dir(toLogDir)).Exists(to)
 		if err == nil && !there {
 			return notReleased(ErrUnknownPartition)
@@ -55,11 +55,11 @@ func (s *Store) Release(l Lead, toLogDir string) error {
 	if err := p.checkDestination(filepath.Dir(to)); err != nil {
 		return notReleased(err)
 	}
-	s.mover.Cancel(&p.log)
-	resumeCompaction := s.compactor.Hold(&p.compaction)
-	p.log.Pause(true)
+	s.mover.Cancel(&p.Log)
+	resumeCompaction := s.compactor.Hold(&p.Compaction)
+	p.Pause(true)
 	if err := p.prepareRelease(); err != nil {
-		p.log.Pause(false)
+		p.Pause(false)
 		resumeCompaction()
 		return notReleased(err)
 	}
@@ -71,13 +71,13 @@ func (s *Store) Release(l Lead, toLogDir string) error {
 
 // checkDestination finds the reasons for which the rename would fail while the partition can still go on.
 func (p *Partition) checkDestination(incoming string) error {
-	err := uncached.At(p.store.fs, p.Dir()).Retry(incoming, func() error {
+	err := uncached.At(p.store.fs, p.Dir().Path).Retry(incoming, func() error {
 		_, err := p.store.fs.Stat(incoming)
 		return err
 	})
-	here, known := vfs.Device(p.Dir())
+	here, known := vfs.Device(p.Dir().Path)
 	if there, alsoKnown := vfs.Device(incoming); known && alsoKnown && here != there {
-		return fmt.Errorf("%s is on another volume than %s", incoming, p.Dir())
+		return fmt.Errorf("%s is on another volume than %s", incoming, p.Dir().Path)
 	}
 	return err
 }
@@ -85,13 +85,13 @@ func (p *Partition) checkDestination(incoming string) error {
 // prepareRelease makes the directory complete by itself. Nothing that it writes is wrong if the partition
 // stays. Appends are paused.
 func (p *Partition) prepareRelease() error {
-	if err := p.log.SyncAll(); err != nil {
+	if err := p.SyncAll(); err != nil {
 		return err
 	}
 	if err := p.leaveJournal(); err != nil {
 		return err
 	}
-	return handover.Write(&p.log)
+	return handover.Write(&p.Log)
 }
 
 // leaveJournal durably cancels the partition's entries in the commit journal. It may come back compacted, and
@@ -99,7 +99,7 @@ func (p *Partition) prepareRelease() error {
 func (p *Partition) leaveJournal() error {
 	d := p.logDir()
 	for deadline := time.Now().Add(releaseJournalWait); ; <-time.After(releaseJournalPause) {
-		err := p.store.transfers.forgets.do(d, p.log.Commits(), func(members []*commit.Member) error {
+		err := p.store.transfers.forgets.do(d, p.Commits(), func(members []*commit.Member) error {
 			return d.Commits.Forget(commit.AllSegments, members...)
 		})
 		if !errors.Is(err, commit.ErrBusy) || time.Now().After(deadline) {
@@ -111,10 +111,10 @@ func (p *Partition) leaveJournal() error {
 // renameAway closes p and renames its directory durably into another directory.
 func (s *Store) renameAway(p *Partition, to string) error {
 	s.withdraw(p)
-	x := p.log.BeginExclusive() // wait for whoever still writes files at this path
+	x := p.BeginExclusive() // wait for whoever still writes files at this path
 	defer x.End()
 	s.segments.CloseReleased() // on NFS, an open file would keep a delegation from the successor
-	if err := s.fs.Rename(p.log.Path(), to); err != nil {
+	if err := s.fs.Rename(p.Path(), to); err != nil {
 		return err
 	}
 	return errors.Join(s.syncDirTogether(filepath.Dir(to)), p.logDir().Sync())

@@ -31,10 +31,10 @@ func everyRead(t *testing.T, p *Partition) (answers []string) {
 	for offset := p.LogStartOffset(); offset < p.LogEndOffset(); offset++ {
 		for _, maxBytes := range []int{1, 700, 1 << 20} {
 			for _, minOneBatch := range []bool{false, true} {
-				s, aborted, err := p.ReadWithAborted(offset, maxBytes, minOneBatch, false, nil)
+				s, aborted, err := p.Reader().ReadWithAborted(ReadRequest{Offset: offset, MaxBytes: maxBytes, MinOneBatch: minOneBatch}, nil)
 				b, intact := make([]byte, s.Len), 0
 				if s.Len > 0 {
-					intact, err = p.CopyIntact(&s, b)
+					intact, err = p.Reader().CopyIntact(&s, b)
 				}
 				// The list may also name transactions that begin after the slice.
 				if _, last, _ := logfile.ValidPrefix(b, 0, math.MaxInt64); last != nil {
@@ -44,14 +44,14 @@ func everyRead(t *testing.T, p *Partition) (answers []string) {
 				s.Release()
 			}
 		}
-		aborted, err := p.AbortedTransactions(offset, offset+20, nil)
+		aborted, err := p.Reader().Aborted(nil, offset, offset+20, nil)
 		note(err, "aborted", offset, aborted)
 	}
 	for ms := int64(995); ms < 1910; ms += 5 {
-		found, ok, err := p.OffsetForTimestamp(t.Context(), ms, ReadCommitted)
+		found, ok, err := p.Reader().OffsetForTimestamp(t.Context(), ms, ReadCommitted)
 		note(err, "time", ms, found, ok)
 	}
-	found, ok, err := p.MaxTimestamp(t.Context(), ReadCommitted)
+	found, ok, err := p.Reader().MaxTimestamp(t.Context(), ReadCommitted)
 	note(err, "newest", found, ok)
 	return answers
 }
@@ -84,8 +84,8 @@ func TestRemoteSegmentsAnswerAsLocalOnes(t *testing.T) {
 				return h.partition(topic, evictSealed)
 			}
 			local, remote := write("local"), write("remote")
-			if b.evict(t, remote); remote.Tiers().RemoteSegments < 4 || len(remote.log.Segments().All) != 1 {
-				t.Fatalf("%+v\n%s", remote.Tiers(), h.logs)
+			if b.evict(t, remote); remote.Tier.Tiers().RemoteSegments < 4 || len(remote.Segments().All) != 1 {
+				t.Fatalf("%+v\n%s", remote.Tier.Tiers(), h.logs)
 			}
 			for range 4 {
 				want, got := everyRead(t, local), everyRead(t, remote)
@@ -94,7 +94,7 @@ func TestRemoteSegmentsAnswerAsLocalOnes(t *testing.T) {
 						t.Fatalf("remote: %.300s\nlocal:  %.300s", got[i], want[i])
 					}
 				}
-				newest, _, err := local.MaxTimestamp(t.Context(), ReadCommitted)
+				newest, _, err := local.Reader().MaxTimestamp(t.Context(), ReadCommitted)
 				succeed(t, err)
 				for _, p := range []*Partition{local, remote} { // the largest timestamp goes, and a part of its batch stays
 					_, err := p.DeleteRecords(newest.Offset + 1)
@@ -113,11 +113,11 @@ func TestLookupByTimeReadsOneBatch(t *testing.T) {
 	l := newTieredLog(t, 20)
 	put(t, l.p, stamped(l.firstMs, "late"))
 	l.b.evict(t, l.p)
-	if found, _, err := l.p.OffsetForTimestamp(t.Context(), l.firstMs+10_500, ReadUncommitted); err != nil || found.Offset != 11 || l.b.reads.Load() != 1 {
+	if found, _, err := l.p.Reader().OffsetForTimestamp(t.Context(), l.firstMs+10_500, ReadUncommitted); err != nil || found.Offset != 11 || l.b.reads.Load() != 1 {
 		t.Fatalf("%+v after %d reads, %v", found, l.b.reads.Load(), err)
 	}
 	for _, want := range []int64{19, 21} { // remote, then local
-		if found, _, err := l.p.MaxTimestamp(t.Context(), ReadUncommitted); err != nil || found.Offset != want || l.b.reads.Load() != 2 {
+		if found, _, err := l.p.Reader().MaxTimestamp(t.Context(), ReadUncommitted); err != nil || found.Offset != want || l.b.reads.Load() != 2 {
 			t.Fatalf("%+v after %d reads, %v", found, l.b.reads.Load(), err)
 		}
 		l.produce(1)
@@ -126,11 +126,11 @@ func TestLookupByTimeReadsOneBatch(t *testing.T) {
 
 // remoteErrors makes every kind of read that needs the first segment.
 func remoteErrors(t *testing.T, p *Partition) (errs []error) {
-	_, read := p.Read(0, 1<<20, true, ReadUncommitted)
-	_, noWait := p.ReadNoWait(0, 1<<20, true, ReadUncommitted)
-	_, _, committed := p.ReadWithAborted(0, 1<<20, true, true, nil)
-	_, _, since := p.OffsetForTimestamp(t.Context(), 1, ReadUncommitted)
-	_, _, newest := p.MaxTimestamp(t.Context(), ReadUncommitted)
+	_, read := readAt(p, 0, 1<<20, true, ReadUncommitted)
+	_, noWait := readNoWait(p, 0, 1<<20, true, ReadUncommitted)
+	_, _, committed := p.Reader().ReadWithAborted(ReadRequest{Offset: 0, MaxBytes: 1 << 20, MinOneBatch: true, NoWait: true}, nil)
+	_, _, since := p.Reader().OffsetForTimestamp(t.Context(), 1, ReadUncommitted)
+	_, _, newest := p.Reader().MaxTimestamp(t.Context(), ReadUncommitted)
 	return []error{read, noWait, committed, since, newest}
 }
 
@@ -144,7 +144,7 @@ func TestUnreadableRemoteSegmentIsAnError(t *testing.T) {
 		"download":       {func(l *tieredLog) { l.b.failWith(pending) }, pending},
 		"missing object": {func(l *tieredLog) { l.b.objects.Clear() }, errNoObject},
 		"no bucket":      {func(l *tieredLog) { l.o.Remote = nil; l.restart() }, remote.ErrNoReader},
-		"lost list":      {func(l *tieredLog) { removeMatching(l.t, l.s.fs, l.p.log.Path(), layout.RemoteName); l.restart() }, ErrStorage},
+		"lost list":      {func(l *tieredLog) { removeMatching(l.t, l.s.fs, l.p.Path(), layout.RemoteName); l.restart() }, ErrStorage},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -171,12 +171,12 @@ func TestLostListIsRebuiltOrDeleted(t *testing.T) {
 	t.Parallel()
 	l := newTieredLog(t, 9)
 	l.b.evict(t, l.p)
-	file, _ := l.p.log.Remote().Trimmed(0, 0)
+	file, _ := l.p.Remote().Trimmed(0, 0)
 	whole := *file
 	lose := func() {
-		removeMatching(t, l.s.fs, l.p.log.Path(), layout.RemoteName)
+		removeMatching(t, l.s.fs, l.p.Path(), layout.RemoteName)
 		l.restart()
-		if l.configure(); l.p.RemoteLost() == nil {
+		if l.configure(); l.p.Remote().Lost() == nil {
 			t.Fatal("the loss is not noticed")
 		}
 	}
@@ -186,16 +186,16 @@ func TestLostListIsRebuiltOrDeleted(t *testing.T) {
 	for _, f := range []remotelog.File{
 		{TopicID: topicID}, {TopicID: topicID, Segments: whole.Segments[1:]}, {TopicID: topicID, Segments: whole.Segments[:3]}, {Segments: whole.Segments},
 	} {
-		if err := l.p.RebuildRemote(&f); err == nil || l.p.RemoteLost() == nil {
+		if err := l.p.Tier.RebuildRemote(&f); err == nil || l.p.Remote().Lost() == nil {
 			t.Fatalf("accepted %+v", f)
 		}
 	}
-	succeed(t, l.p.RebuildRemote(whole.From(3)))
+	succeed(t, l.p.Tier.RebuildRemote(whole.From(3)))
 	l.expectAlways(3, 8)
 	lose()
 	_, err := l.p.DeleteRecords(8)
-	if err != nil || l.p.RemoteLost() != nil {
-		t.Fatal(err, l.p.RemoteLost())
+	if err != nil || l.p.Remote().Lost() != nil {
+		t.Fatal(err, l.p.Remote().Lost())
 	}
 	l.expectAlways(8, 8)
 }
@@ -208,12 +208,12 @@ func TestBlockIsFitForSendfileOnANetworkVolume(t *testing.T) {
 	t.Parallel()
 	l := newTieredLog(t, 3, func(o *Options) { o.FS = networkMem{o.FS} })
 	l.b.evict(t, l.p)
-	local, err := l.p.Read(2, 1<<20, true, ReadUncommitted)
+	local, err := readAt(l.p, 2, 1<<20, true, ReadUncommitted)
 	if succeed(t, err); !local.OnNetwork() {
 		t.Error("a local slice is not on the network")
 	}
 	local.Release()
-	s, err := l.p.ReadNoWait(0, 1<<20, true, ReadUncommitted)
+	s, err := readNoWait(l.p, 0, 1<<20, true, ReadUncommitted)
 	if err != nil || s.Len == 0 || s.OnNetwork() || !s.Resident() || !s.Warm() || s.Load() != nil {
 		t.Fatalf("%+v, %v", s, err)
 	}
@@ -229,7 +229,7 @@ func TestBlockIsFitForSendfileOnANetworkVolume(t *testing.T) {
 func TestManyRemoteSegments(t *testing.T) {
 	const count = 100_000
 	l := newTieredLog(t, 0)
-	dir := l.p.log.Path()
+	dir := l.p.Path()
 	l.kill()
 	f := &remotelog.File{TopicID: topicID}
 	for i := range int64(count) {
@@ -248,11 +248,11 @@ func TestManyRemoteSegments(t *testing.T) {
 	took, each := time.Since(began), (heap()-before)/count
 	l.configure()
 	t.Logf("the start took %v and %d bytes a segment", took, each)
-	if got := l.p.Tiers(); got.RemoteSegments != count || got.RemoteBytes != count<<30 || each > 250 || l.s.segments.OpenFiles() > 1 {
+	if got := l.p.Tier.Tiers(); got.RemoteSegments != count || got.RemoteBytes != count<<30 || each > 250 || l.s.segments.OpenFiles() > 1 {
 		t.Fatalf("%+v, %d bytes each, %d open files", got, each, l.s.segments.OpenFiles())
 	}
 	l.produce(3)
-	if l.b.evict(t, l.p); l.p.Tiers().RemoteSegments != count+1 || l.p.LogStartOffset() != 0 {
-		t.Fatalf("%+v", l.p.Tiers())
+	if l.b.evict(t, l.p); l.p.Tier.Tiers().RemoteSegments != count+1 || l.p.LogStartOffset() != 0 {
+		t.Fatalf("%+v", l.p.Tier.Tiers())
 	}
 }

@@ -29,5 +29,5 @@ func (s *Store) Scrub(ctx context.Context, interval time.Duration, bytesPerSecon
 // InspectDamage is for a reader that has met a bad batch among the offsets [from, to) of one segment.
 // Unless that damage is known, it scrubs the segment at once. It blocks.
 func (p *Partition) InspectDamage(ctx context.Context, from, to int64) {
-	scrub.Inspect(ctx, &p.log, from, to)
+	scrub.Inspect(ctx, &p.Log, from, to)
 }

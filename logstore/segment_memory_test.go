@@ -41,7 +41,7 @@ func putSpaced(t *testing.T, p *Partition, count int, value string) {
 	}
 }
 
-func localSegments(p *Partition) int { return len(p.log.Segments().All) }
+func localSegments(p *Partition) int { return len(p.Segments().All) }
 
 func TestRollsWaitForMemory(t *testing.T) {
 	t.Parallel()
@@ -107,7 +107,7 @@ func TestTieringWithoutMemoryForSegments(t *testing.T) {
 	l.restart()
 	l.configure()
 	share := l.o.Memory.Segments
-	if tiers := l.p.Tiers(); tiers.LocalStartOffset != 9 || share.UsedBytes() != 3*locallog.RemoteSegmentBytes {
+	if tiers := l.p.Tier.Tiers(); tiers.LocalStartOffset != 9 || share.UsedBytes() != 3*locallog.RemoteSegmentBytes {
 		t.Errorf("%+v take %d bytes", tiers, share.UsedBytes())
 	}
 	if _, err := l.p.DeleteRecords(9); err != nil || share.UsedBytes() != 0 {
@@ -132,7 +132,7 @@ func TestSegmentsAreCountedOnce(t *testing.T) {
 	p := h.partition("t", rollEachBatch)
 	putSpaced(t, p, 11, "v")
 	counted("rolls", 10)
-	p.log.Fail(errors.New("a fault"))
+	p.Fail(errors.New("a fault"))
 	testutil.Await(t, "the recovery", func() bool { return p.Err() == nil })
 	counted("a recovery", 10)
 	succeed(t, h.s.MoveTo("t", 0, "/b"))
@@ -159,7 +159,7 @@ func TestSegmentEstimateCoversTheHeap(t *testing.T) {
 	p := h.partition("t", rollEachBatch)
 	grow := func() int64 {
 		putSpaced(t, p, count, "v")
-		succeed(t, checkpointer.WriteSeals(&p.log))
+		succeed(t, checkpointer.WriteSeals(&p.Log))
 		return liveheap.Bytes()
 	}
 	before := grow()
@@ -211,7 +211,7 @@ func TestCleanerHoldsFewAbortedTransactions(t *testing.T) {
 	if len(left) != 12 || slices.ContainsFunc(left, func(r kept) bool { return r.value != "kept" }) {
 		t.Errorf("%d records are left: %v", len(left), left[:min(len(left), 20)])
 	}
-	for _, g := range p.log.Segments().All {
+	for _, g := range p.Segments().All {
 		if aborted, err := g.AbortedTxns(); err != nil || len(aborted) > 5 {
 			t.Errorf("a segment has %d aborted transactions: %v", len(aborted), err)
 		}
@@ -265,12 +265,12 @@ func TestStartLeavesSmallSnapshotsToTheJanitor(t *testing.T) {
 	t.Parallel()
 	h := start(t, inMemory(t))
 	p := h.partition("t", rollEachBatch)
-	defer p.log.BeginCheckpoint().End() // writing them would block
+	defer p.BeginCheckpoint().End() // writing them would block
 	putSpaced(t, p, 100, "v")
 	returned := make(chan struct{})
 	go func() {
 		defer close(returned)
-		reopen.WriteLargeSnapshots(&p.log, &recovery.Task{SnapshotBytes: 100 * 150})
+		reopen.WriteLargeSnapshots(&p.Log, &recovery.Task{SnapshotBytes: 100 * 150})
 	}()
 	select {
 	case <-returned:

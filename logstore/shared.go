@@ -133,10 +133,10 @@ func (s *Store) Abandon() {
 func (s *Store) fenced(cause error) {
 	all := s.All()
 	for _, p := range all {
-		p.log.MarkFenced(cause)
+		p.MarkFenced(cause)
 	}
 	for _, p := range all {
-		go p.log.FailFenced(cause)
+		go p.FailFenced(cause)
 	}
 	if errors.Is(cause, errAbandoned) {
 		return
@@ -160,7 +160,7 @@ func (s *Store) closeFenced(ctx context.Context) error {
 			errs = append(errs, d.Commits.Stop(false))
 		}
 		for _, p := range s.All() {
-			p.log.Close()
+			p.Close()
 		}
 		s.segments.StopAhead()
 		s.segments.CloseReleased()

@@ -108,7 +108,7 @@ func TestCommitReadsTheFenceAfterItsWrite(t *testing.T) {
 				}
 				return nil
 			}, nil)
-			if _, err := p.Append(records(value), AppendOptions{}); err != nil {
+			if _, err := p.AppendRecords(records(value), AppendOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			if err := awaitErr(p, 2); !errors.Is(err, ErrFenced) || p.HighWatermark() != 1 || p.LastStableOffset() != 1 {
@@ -132,12 +132,12 @@ func mustBeFenced(t *testing.T, h *harness, v *watchedVolume, p *Partition) {
 	v.take()
 	confirmed := make(chan error)
 	h.s.ConfirmFence(func(err error) { confirmed <- err })
-	_, appendErr := p.Append(records("after"), AppendOptions{})
-	_, readErr := p.Read(0, 1<<20, true, ReadUncommitted)
+	_, appendErr := p.AppendRecords(records("after"), AppendOptions{})
+	_, readErr := readAt(p, 0, 1<<20, true, ReadUncommitted)
 	_, idErr := h.s.NextProducerID()
 	_, ensureErr := h.s.Ensure("new", topicID, 0, DefaultConfig())
 	for what, err := range map[string]error{"Append": appendErr, "Read": readErr, "NextProducerID": idErr, "Ensure": ensureErr,
-		"WhenCommitted": awaitErr(p, 0), "ConfirmFence": <-confirmed, "Delete": h.s.Delete(p.log.Topic, 0)} {
+		"WhenCommitted": awaitErr(p, 0), "ConfirmFence": <-confirmed, "Delete": h.s.Delete(p.Topic, 0)} {
 		if !errors.Is(err, ErrFenced) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -163,7 +163,7 @@ func TestAbandonAnswersWaitersWhileTheVolumeHangs(t *testing.T) {
 	p := h.partition("a")
 	hangs, proceed := make(chan struct{}), make(chan struct{})
 	v.set(nil, func() { close(hangs); <-proceed })
-	if _, err := p.Append(records("x"), AppendOptions{}); err != nil {
+	if _, err := p.AppendRecords(records("x"), AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	committed := make(chan error, 1)
@@ -185,7 +185,7 @@ func TestDestructiveStepsReadTheFenceFirst(t *testing.T) {
 	for name, step := range map[string]func(*Store, *Partition) error{
 		"retention":     func(s *Store, _ *Partition) error { s.applyRetention(); return ErrFenced },
 		"DeleteRecords": func(_ *Store, p *Partition) error { _, err := p.DeleteRecords(-1); return err },
-		"Delete":        func(s *Store, p *Partition) error { return s.Delete(p.log.Topic, 0) },
+		"Delete":        func(s *Store, p *Partition) error { return s.Delete(p.Topic, 0) },
 		"set aside": func(s *Store, _ *Partition) error {
 			return s.Stray(func(string, int32, [16]byte) bool { return false })
 		},
@@ -250,7 +250,7 @@ func TestJournalHalfIsNotReusedBehindASealedFence(t *testing.T) {
 	h.s.committer.Wait()
 	v.sealed.Store(true)
 	v.take()
-	if r, err := p.Append(records("y"), AppendOptions{}); err != nil || !errors.Is(awaitErr(p, r.LastOffset+1), ErrFenced) {
+	if r, err := p.AppendRecords(records("y"), AppendOptions{}); err != nil || !errors.Is(awaitErr(p, r.LastOffset+1), ErrFenced) {
 		t.Fatalf("Append: %v, or the commit has passed", err)
 	}
 	h.stop()
@@ -270,7 +270,7 @@ func TestRecoveryReadsTheFence(t *testing.T) {
 		put(t, p, records("x"))
 		h.s.committer.Wait()
 		v.sealed.Store(true)
-		p.log.Fail(syscall.EIO)
+		p.Fail(syscall.EIO)
 		<-v.failed
 		if h.stop(); p.store.counters.Reopened.Load() != 0 {
 			t.Error("the partition served again")
@@ -282,7 +282,7 @@ func TestRecoveryReadsTheFence(t *testing.T) {
 			h, v := behindFence(t, false)
 			p := h.partition("a")
 			put(t, p, records("x"))
-			if f, err := p.log.Segments().Active().Open(); err != nil {
+			if f, err := p.Segments().Active().Open(); err != nil {
 				t.Fatal(err)
 			} else if torn {
 				if _, err := f.WriteAt([]byte("torn"), p.SizeBytes()); err != nil {
@@ -317,12 +317,12 @@ func TestRoundCostsTheSameForOneAndForManyPartitions(t *testing.T) {
 		// The round of another partition waits in its fence read while the appends gather.
 		first, waits, proceed := h.partition("first"), make(chan struct{}), make(chan struct{})
 		v.set(nil, sync.OnceFunc(func() { close(waits); <-proceed }))
-		if _, err := first.Append(records("x"), AppendOptions{}); err != nil {
+		if _, err := first.AppendRecords(records("x"), AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		<-waits
 		for _, p := range all {
-			if _, err := p.Append(records("x"), AppendOptions{}); err != nil {
+			if _, err := p.AppendRecords(records("x"), AppendOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -360,7 +360,7 @@ func TestLinkedFilesKeepTheirBytes(t *testing.T) {
 	links, held := t.TempDir(), map[string][]byte{}
 	for _, suffix := range []string{layout.IndexSuffix, layout.TimeIndexSuffix} {
 		name := filepath.Join(links, suffix)
-		err := os.Link(p.log.Segments().Active().Path(suffix), name)
+		err := os.Link(p.Segments().Active().Path(suffix), name)
 		if err == nil {
 			held[name], err = os.ReadFile(name)
 		}
@@ -368,14 +368,14 @@ func TestLinkedFilesKeepTheirBytes(t *testing.T) {
 			t.Fatalf("%s has %d bytes: %v", suffix, len(held[name]), err)
 		}
 	}
-	for len(p.log.Segments().All) < 2 {
+	for len(p.Segments().All) < 2 {
 		put(t, p, records(large))
 	}
 	if _, err := p.DeleteRecords(-1); err != nil {
 		t.Fatal(err)
 	}
 	testutil.Eventually(t, func() error {
-		if left, err := filepath.Glob(filepath.Join(p.log.Path(), "*.deleted")); err != nil || len(left) > 0 {
+		if left, err := filepath.Glob(filepath.Join(p.Path(), "*.deleted")); err != nil || len(left) > 0 {
 			return fmt.Errorf("left: %q, %v", left, err)
 		}
 		return nil
@@ -392,7 +392,7 @@ func TestLinkedFilesKeepTheirBytes(t *testing.T) {
 
 func snapshotOffsets(t *testing.T, p *Partition) (offsets []int64) {
 	t.Helper()
-	entries, err := p.store.fs.List(p.log.Path())
+	entries, err := p.store.fs.List(p.Path())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -431,18 +431,18 @@ func TestSnapshotFollowsWhatItVouchesFor(t *testing.T) {
 		configure := func(c *Config) { c.FlushMessages, c.IndexIntervalBytes = flushMessages, 1 }
 		p := h.partition("a", configure)
 		v.set(func(op vfs.Op) error {
-			if op.Kind != vfs.OpRename || !strings.HasPrefix(op.Name, p.log.Path()+"/") || !strings.Contains(op.Name, layout.SnapshotSuffix) {
+			if op.Kind != vfs.OpRename || !strings.HasPrefix(op.Name, p.Path()+"/") || !strings.Contains(op.Name, layout.SnapshotSuffix) {
 				return nil
 			}
 			var offset int64
-			if _, err := fmt.Sscanf(filepath.Base(op.Name), "%d", &offset); err != nil || p.log.Synced() < offset {
-				t.Errorf("%s is named while the log is synced up to %d: %v", op.Name, p.log.Synced(), err)
+			if _, err := fmt.Sscanf(filepath.Base(op.Name), "%d", &offset); err != nil || p.Synced() < offset {
+				t.Errorf("%s is named while the log is synced up to %d: %v", op.Name, p.Synced(), err)
 			}
-			epochs, err := vfs.ReadFile(h.o.FS, filepath.Join(p.log.Path(), checkpoint.EpochsName), 1<<20)
+			epochs, err := vfs.ReadFile(h.o.FS, filepath.Join(p.Path(), checkpoint.EpochsName), 1<<20)
 			if want := fmt.Sprintf("\n%d ", p.LeaderEpoch()); err != nil || !strings.Contains(string(epochs), want) {
 				t.Errorf("%s is named while the epochs are %q: %v", op.Name, epochs, err)
 			}
-			index, err := h.o.FS.Stat(layout.SegmentFile(p.log.Path(), 0, layout.IndexSuffix))
+			index, err := h.o.FS.Stat(layout.SegmentFile(p.Path(), 0, layout.IndexSuffix))
 			if err != nil || index.SizeBytes < 8*(min(offset, 9)-1) {
 				t.Errorf("%s is named while the index has %d bytes: %v", op.Name, index.SizeBytes, err)
 			}
@@ -450,7 +450,7 @@ func TestSnapshotFollowsWhatItVouchesFor(t *testing.T) {
 		}, nil)
 		for epoch, want := range [][]int64{{3}, {6}, {9}, {9, 12}} {
 			for i := range 3 {
-				if _, err := p.Append(produced(7, 0, int32(3*epoch+i), false, "x"), AppendOptions{LeaderEpoch: int32(epoch)}); err != nil {
+				if _, err := p.AppendRecords(produced(7, 0, int32(3*epoch+i), false, "x"), AppendOptions{LeaderEpoch: int32(epoch)}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -459,7 +459,7 @@ func TestSnapshotFollowsWhatItVouchesFor(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := checkpointer.WriteInnerSnapshot(&p.log); err != nil {
+			if err := checkpointer.WriteInnerSnapshot(&p.Log); err != nil {
 				t.Fatal(err)
 			}
 			if got := snapshotOffsets(t, p); !slices.Equal(got, want) {
@@ -467,7 +467,7 @@ func TestSnapshotFollowsWhatItVouchesFor(t *testing.T) {
 			}
 		}
 		h.crash()
-		r, err := h.partition("a", configure).Append(produced(7, 0, 11, false, "x"), AppendOptions{LeaderEpoch: 3})
+		r, err := h.partition("a", configure).AppendRecords(produced(7, 0, 11, false, "x"), AppendOptions{LeaderEpoch: 3})
 		if err != nil || !r.Duplicate || r.BaseOffset != 11 {
 			t.Errorf("a retry after the crash: %+v, %v", r, err)
 		}
@@ -520,7 +520,7 @@ func TestSharedNetworkVolumeHasAJournalAndNoLocksOrMaps(t *testing.T) {
 	for _, value := range want {
 		put(t, p, records(value))
 	}
-	if _, err := p.ReadNoWait(9, 1<<20, true, ReadUncommitted); !errors.Is(err, ErrWouldBlock) {
+	if _, err := readNoWait(p, 9, 1<<20, true, ReadUncommitted); !errors.Is(err, ErrWouldBlock) {
 		t.Errorf("ReadNoWait of the newest record: %v", err)
 	}
 	h.restart()

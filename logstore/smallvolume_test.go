@@ -119,7 +119,7 @@ func (c *client) send(p *Partition, rng *rand.Rand) error {
 	var window []one
 	for range 1 + rng.IntN(3) {
 		i := len(c.acked) + len(window)
-		r, err := p.Append(c.record(i), AppendOptions{AwaitsCommit: rng.IntN(4) > 0})
+		r, err := p.AppendRecords(c.record(i), AppendOptions{AwaitsCommit: rng.IntN(4) > 0})
 		switch {
 		case errors.Is(err, ErrOutOfOrderSequence):
 			return fmt.Errorf("record %d of %d, %d acknowledged: %w", i, c.id, len(c.acked), err)
@@ -155,7 +155,7 @@ func verifyVolume(t *testing.T, p *Partition, clients []*client) error {
 	next, got := map[int64]int{}, map[string]int64{}
 	start := p.LogStartOffset()
 	for offset := start; offset < p.LogEndOffset(); {
-		s, err := p.Read(offset, 1<<20, true, ReadLogEnd)
+		s, err := readAt(p, offset, 1<<20, true, ReadLogEnd)
 		if err != nil || s.Len == 0 {
 			return fmt.Errorf("read of %d: %d bytes, %w", offset, s.Len, err)
 		}

@@ -305,7 +305,7 @@ func (s *Store) Get(topic string, partition int32) *Partition {
 // TopicID is the id of the topic whose partitions lie here; false when there are none.
 func (s *Store) TopicID(topic string) ([16]byte, bool) {
 	if p, ok := s.partitions.First(topic); ok {
-		return p.log.TopicID, true
+		return p.TopicID, true
 	}
 	return [16]byte{}, false
 }
@@ -400,21 +400,21 @@ func (s *Store) reopen(key checkpoint.Key, topicID [16]byte, c Config) (*Partiti
 // claim gives p to who asks for a topic id, or sets it aside and returns nil. Caller: exclusive.
 func (s *Store) claim(p *Partition, topicID [16]byte, c Config) (*Partition, error) {
 	switch {
-	case p.log.TopicID == topicID:
+	case p.TopicID == topicID:
 		p.SetConfig(c)
 		return p, nil
-	case p.log.TopicID == [16]byte{} || checkpoint.Misspelt(p.log.TopicID, topicID): // created, or copied here, without its metadata; or it is damaged
+	case p.TopicID == [16]byte{} || checkpoint.Misspelt(p.TopicID, topicID): // created, or copied here, without its metadata; or it is damaged
 		if went, err := s.giveWay(p, topicID); went || err != nil {
 			return nil, err
 		}
-		if err := checkpoint.WritePartitionMetadata(s.fs, p.log.Path(), topicID); err != nil {
-			return nil, p.log.Wrap(err)
+		if err := checkpoint.WritePartitionMetadata(s.fs, p.Path(), topicID); err != nil {
+			return nil, p.Wrap(err)
 		}
-		p.log.TopicID = topicID
+		p.TopicID = topicID
 		p.SetConfig(c)
 		return p, nil
 	}
-	s.logger.Warn("directory of another topic id set aside", "dir", p.log.Path(), "found", checkpoint.UUIDString(p.log.TopicID), "wanted", checkpoint.UUIDString(topicID))
+	s.logger.Warn("directory of another topic id set aside", "dir", p.Path(), "found", checkpoint.UUIDString(p.TopicID), "wanted", checkpoint.UUIDString(topicID))
 	_, err := s.setStray(p)
 	return nil, err
 }
@@ -451,10 +451,10 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDi
 		}
 	}
 	p := s.newPartition(d, key, filepath.Join(d.path, layout.PartitionDir(key.Topic, key.Partition)))
-	p.log.TopicID = topicID
+	p.TopicID = topicID
 	p.SetConfig(c)
 	if err := s.createLog(d, p); err != nil {
-		return nil, p.log.Wrap(locallog.StorageError(err))
+		return nil, p.Wrap(locallog.StorageError(err))
 	}
 	s.mu.Lock()
 	s.publish(key, p) // counts it too
@@ -493,7 +493,7 @@ func (s *Store) Delete(topic string, partition int32) error {
 		s.delist(key)
 		return nil
 	}
-	s.notePurged(p.log.TopicID)
+	s.notePurged(p.TopicID)
 	return s.remove(p)
 }
 
@@ -515,29 +515,29 @@ func (s *Store) remove(p *Partition) error {
 // directory is found again at the next start.
 func (s *Store) setAside(p *Partition, suffix string) (aside string, err error) {
 	s.withdraw(p)
-	edit := p.log.BeginEditAnyway() // nothing may go on to rename files at this path: the next partition of the name gets it
+	edit := p.BeginEditAnyway() // nothing may go on to rename files at this path: the next partition of the name gets it
 	defer edit.End()
-	aside = filepath.Join(p.logDir().path, layout.AsideDir(p.log.Topic, p.log.Partition, checkpoint.RandomUUID(), suffix))
-	if err := s.fs.Rename(p.log.Path(), aside); err != nil {
-		return "", p.log.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+	aside = filepath.Join(p.logDir().path, layout.AsideDir(p.Topic, p.ID, checkpoint.RandomUUID(), suffix))
+	if err := s.fs.Rename(p.Path(), aside); err != nil {
+		return "", p.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
 	if err := p.logDir().Sync(); err != nil {
-		return "", p.log.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+		return "", p.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
 	return aside, nil
 }
 
 // withdraw takes p out of the store and closes it, before its directory is renamed.
 func (s *Store) withdraw(p *Partition) {
-	s.mover.Cancel(&p.log)
+	s.mover.Cancel(&p.Log)
 	s.mu.Lock()
-	s.publish(p.log.Key(), nil)
-	p.logDir().stale[p.log.Key()] = true
+	s.publish(p.Key(), nil)
+	p.logDir().stale[p.Key()] = true
 	s.mu.Unlock()
-	p.log.Close()
-	s.delist(p.log.Key())
-	s.mover.Cancel(&p.log)
-	s.compactor.Interrupt(&p.compaction)
+	p.Close()
+	s.delist(p.Key())
+	s.mover.Cancel(&p.Log)
+	s.compactor.Interrupt(&p.Compaction)
 }
 
 // Stray renames directories that keep does not claim to *-stray; they are kept, not served until Ensure asks for their topic
@@ -546,10 +546,10 @@ func (s *Store) Stray(keep func(topic string, partition int32, id [16]byte) bool
 	defer contain.Fatal()
 	var errs []error
 	for _, p := range s.All() {
-		if keep(p.log.Topic, p.log.Partition, p.log.TopicID) {
+		if keep(p.Topic, p.ID, p.TopicID) {
 			continue
 		}
-		done, err := s.exclusive(p.log.Key())
+		done, err := s.exclusive(p.Key())
 		if err != nil {
 			return err
 		}
@@ -559,7 +559,7 @@ func (s *Store) Stray(keep func(topic string, partition int32, id [16]byte) bool
 			errs = append(errs, err)
 			continue
 		}
-		s.logger.Warn("directory without a topic set aside", "dir", p.log.Path(), "now", aside)
+		s.logger.Warn("directory without a topic set aside", "dir", p.Path(), "now", aside)
 	}
 	return errors.Join(errs...)
 }
@@ -571,7 +571,7 @@ func (s *Store) settleProducerIDs(known bool) {
 	s.mu.Unlock()
 	seen := func(yield func(int64) bool) {
 		for _, p := range s.All() {
-			for id := range p.log.Producers().IDs() {
+			for id := range p.Producers().IDs() {
 				if !yield(id) {
 					return
 				}

@@ -112,7 +112,7 @@ func (h *harness) kill() {
 		}
 	}
 	for _, p := range s.All() {
-		p.log.Close()
+		p.Close()
 	}
 	s.segments.StopAhead()
 	s.janitor.Doomed.Release(1 << 62)
@@ -125,11 +125,11 @@ func (h *harness) kill() {
 }
 
 // roll seals the active segment, and unlike retention asks for no commit.
-func roll(p *Partition, nowMs int64) error { return locallog.ForTests(&p.log).Roll(nowMs) }
+func roll(p *Partition, nowMs int64) error { return locallog.ForTests(&p.Log).Roll(nowMs) }
 
 // advanceStart is only the first step of a deletion.
 func advanceStart(p *Partition, offset int64) {
-	edit := p.log.BeginEditAnyway()
+	edit := p.BeginEditAnyway()
 	defer edit.End()
 	edit.AdvanceStart(offset)
 }
@@ -199,9 +199,19 @@ func put(t testing.TB, p *Partition, b []byte) AppendResult {
 	return putWith(t, p, b, AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 }
 
+// readAt reads as a goroutine that may wait, and readNoWait as an event loop.
+func readAt(p *Partition, offset int64, maxBytes int, minOneBatch bool, iso Isolation) (Slice, error) {
+	return p.Reader().Read(ReadRequest{Offset: offset, MaxBytes: maxBytes, MinOneBatch: minOneBatch, Isolation: iso})
+}
+
+func readNoWait(p *Partition, offset int64, maxBytes int, minOneBatch bool, iso Isolation) (Slice, error) {
+	q := ReadRequest{Offset: offset, MaxBytes: maxBytes, MinOneBatch: minOneBatch, Isolation: iso, NoWait: true}
+	return p.Reader().Read(q)
+}
+
 func putWith(t testing.TB, p *Partition, b []byte, o AppendOptions) AppendResult {
 	t.Helper()
-	r, err := p.Append(b, o)
+	r, err := p.AppendRecords(b, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -249,7 +259,7 @@ func values(t testing.TB, p *Partition, offset int64, iso Isolation) []string {
 	t.Helper()
 	var out []string
 	for {
-		s, err := p.Read(offset, 1<<20, true, iso)
+		s, err := readAt(p, offset, 1<<20, true, iso)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -285,7 +295,7 @@ func expect(t testing.TB, p *Partition, want ...string) {
 	t.Helper()
 	got := values(t, p, p.LogStartOffset(), ReadUncommitted)
 	if fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Fatalf("%s-%d holds %v, want %v", p.log.Topic, p.log.Partition, got, want)
+		t.Fatalf("%s-%d holds %v, want %v", p.Topic, p.ID, got, want)
 	}
 }
 
@@ -391,7 +401,7 @@ func TestIdempotenceAcrossRestarts(t *testing.T) {
 	h := start(t)
 	p := h.partition("a")
 	send := func(sequence int32) (AppendResult, error) {
-		return p.Append(produced(7, 0, sequence, false, "x", "y"), AppendOptions{})
+		return p.AppendRecords(produced(7, 0, sequence, false, "x", "y"), AppendOptions{})
 	}
 	for i := int32(0); i < 12; i += 2 {
 		if r, err := send(i); err != nil || r.BaseOffset != int64(i) || r.Duplicate {
@@ -404,10 +414,10 @@ func TestIdempotenceAcrossRestarts(t *testing.T) {
 	if _, err := send(20); !errors.Is(err, ErrOutOfOrderSequence) {
 		t.Fatalf("a gap: %v", err)
 	}
-	if _, err := p.Append(produced(9, 3, 1000, false, "z"), AppendOptions{}); err != nil {
+	if _, err := p.AppendRecords(produced(9, 3, 1000, false, "z"), AppendOptions{}); err != nil {
 		t.Fatalf("an unknown producer may begin anywhere: %v", err)
 	}
-	if _, err := p.Append(produced(9, 2, 1001, false, "z"), AppendOptions{}); !errors.Is(err, ErrInvalidProducerEpoch) {
+	if _, err := p.AppendRecords(produced(9, 2, 1001, false, "z"), AppendOptions{}); !errors.Is(err, ErrInvalidProducerEpoch) {
 		t.Fatalf("an old epoch: %v", err)
 	}
 	await(t, p, 13)
@@ -436,11 +446,11 @@ func TestSequenceWrapsInTheLog(t *testing.T) {
 	h := start(t)
 	p := h.partition("a")
 	for _, sequence := range []int32{1<<31 - 2, 0, 2} {
-		if _, err := p.Append(produced(7, 0, sequence, false, "x", "y"), AppendOptions{}); err != nil {
+		if _, err := p.AppendRecords(produced(7, 0, sequence, false, "x", "y"), AppendOptions{}); err != nil {
 			t.Fatalf("sequence %d: %v", sequence, err)
 		}
 	}
-	if r, err := p.Append(produced(7, 0, 1<<31-2, false, "x", "y"), AppendOptions{}); err != nil || !r.Duplicate || r.BaseOffset != 0 {
+	if r, err := p.AppendRecords(produced(7, 0, 1<<31-2, false, "x", "y"), AppendOptions{}); err != nil || !r.Duplicate || r.BaseOffset != 0 {
 		t.Fatalf("%+v %v", r, err)
 	}
 }
@@ -481,7 +491,7 @@ func TestBadBatches(t *testing.T) {
 		"zero records":           {recount(stamped(now, "a"), 0), ErrInvalidRecord},
 		"only a header":          {records("x")[:61], ErrCorruptMessage},
 	} {
-		_, err := p.Append(c.b, AppendOptions{})
+		_, err := p.AppendRecords(c.b, AppendOptions{})
 		if !errors.Is(err, c.want) || !strings.Contains(fmt.Sprint(err), "a-0") {
 			t.Errorf("%s: %v, want %v with the partition's name", name, err, c.want)
 		}
@@ -493,7 +503,7 @@ func TestBadBatches(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	p.SetConfig(Config{SegmentBytes: 500, MaxMessageBytes: 2000, TimestampBeforeMaxMs: 1 << 62, TimestampAfterMaxMs: 1 << 62})
-	if _, err := p.Append(large(), AppendOptions{}); !errors.Is(err, ErrBatchTooLarge) {
+	if _, err := p.AppendRecords(large(), AppendOptions{}); !errors.Is(err, ErrBatchTooLarge) {
 		t.Errorf("a batch larger than a segment: %v", err)
 	}
 }
@@ -512,12 +522,12 @@ func TestTransactionalWithoutProducer(t *testing.T) {
 	p := h.partition("topic")
 	b := batch.Builder{Transactional: true}
 	b.Append(1000, nil, []byte("x"))
-	result, err := p.Append(build(&b), AppendOptions{Origin: OriginClient, Verify: true})
+	result, err := p.AppendRecords(build(&b), AppendOptions{Origin: OriginClient, Verify: true})
 	if err != nil || result.BaseOffset != 0 {
 		t.Fatalf("%+v, %v", result, err)
 	}
 	await(t, p, 1)
-	if producers := p.Producers(); len(producers) != 0 || p.LastStableOffset() != p.LogEndOffset() {
+	if producers := p.Producers().List(); len(producers) != 0 || p.LastStableOffset() != p.LogEndOffset() {
 		t.Errorf("%+v, stable %d of %d", producers, p.LastStableOffset(), p.LogEndOffset())
 	}
 }

@@ -16,23 +16,23 @@ import (
 // of it means nothing any more, so that a later start does not write it over what was done to the files since; and what
 // the checkpoints say of it goes with it. An error before the rename leaves p as it is. Caller: exclusive.
 func (s *Store) setStray(p *Partition) (aside string, err error) {
-	s.mover.Cancel(&p.log)
-	p.log.Pause(true)
-	if err = p.log.SyncAll(); err == nil {
-		err = p.logDir().Commits.Forget(commit.AllSegments, p.log.Commits())
+	s.mover.Cancel(&p.Log)
+	p.Pause(true)
+	if err = p.SyncAll(); err == nil {
+		err = p.logDir().Commits.Forget(commit.AllSegments, p.Commits())
 	}
 	if err == nil {
-		err = checkpointer.RecordStart(&p.log, p.log.Start())
+		err = checkpointer.RecordStart(&p.Log, p.LogStartOffset())
 	}
 	if err != nil {
-		p.log.Pause(false)
-		return "", p.log.Wrap(fmt.Errorf("%w: it can't be set aside: %w", ErrStorage, err))
+		p.Pause(false)
+		return "", p.Wrap(fmt.Errorf("%w: it can't be set aside: %w", ErrStorage, err))
 	}
-	if err = handover.Write(&p.log); err != nil {
-		err = handover.WriteBounds(&p.log)
+	if err = handover.Write(&p.Log); err != nil {
+		err = handover.WriteBounds(&p.Log)
 	}
 	if err != nil { // a full disk must not keep a topic out of the trash
-		s.logger.Warn("cannot record the end of a partition that is set aside: damage to its last batch would pass for an unfinished write", "dir", p.log.Path(), "error", err)
+		s.logger.Warn("cannot record the end of a partition that is set aside: damage to its last batch would pass for an unfinished write", "dir", p.Path(), "error", err)
 	}
 	if aside, err = s.setAside(p, layout.StrayDirSuffix); err == nil {
 		s.strays.Add(p.logDir().Dir, filepath.Base(aside))
@@ -77,9 +77,9 @@ func (s *Store) unstray(key checkpoint.Key, topicID [16]byte, c Config) (*Partit
 	p.SetConfig(c)
 	err = d.Sync()
 	if err == nil {
-		t := d.opener.Task(&p.log, path)
+		t := d.opener.Task(&p.Log, path)
 		st.Tell(key, t)
-		err = d.opener.Open(&p.log, t)
+		err = d.opener.Open(&p.Log, t)
 	}
 	if err != nil { // tried again by mend
 		err = failed(err)
@@ -106,11 +106,11 @@ func (s *Store) settleDouble(key checkpoint.Key, topicID [16]byte) error {
 		return nil
 	}
 	id, err := checkpoint.ReadPartitionMetadata(s.fs, b.path)
-	if err != nil || (id == topicID) == (p.log.TopicID == topicID) {
+	if err != nil || (id == topicID) == (p.TopicID == topicID) {
 		return nil // mend says what is wrong
 	}
 	other := p
-	if p.log.TopicID == topicID {
+	if p.TopicID == topicID {
 		s.mu.Lock()
 		s.publish(key, nil)
 		s.mu.Unlock()
@@ -118,12 +118,12 @@ func (s *Store) settleDouble(key checkpoint.Key, topicID [16]byte) error {
 		other = s.Get(key.Topic, key.Partition)
 	}
 	if other != nil {
-		s.logger.Warn("a partition is in two log directories: that of another topic id is set aside", "dir", other.log.Path(), "found", checkpoint.UUIDString(other.log.TopicID), "wanted", checkpoint.UUIDString(topicID))
+		s.logger.Warn("a partition is in two log directories: that of another topic id is set aside", "dir", other.Path(), "found", checkpoint.UUIDString(other.TopicID), "wanted", checkpoint.UUIDString(topicID))
 		_, err = s.setStray(other)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.log.TopicID == topicID {
+	if p.TopicID == topicID {
 		s.publish(key, p)
 	}
 	if err != nil {
@@ -138,9 +138,9 @@ func (s *Store) giveWay(p *Partition, topicID [16]byte) (went bool, err error) {
 	if p.LogEndOffset() > 0 {
 		return false, nil
 	}
-	found, err := s.strays.Find(s.fs, p.log.Key(), topicID)
+	found, err := s.strays.Find(s.fs, p.Key(), topicID)
 	if err != nil {
-		return false, p.log.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+		return false, p.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
 	if len(found) == 0 {
 		return false, nil

@@ -75,9 +75,9 @@ func TestPartitionMovedByHandServesWhatFollowsItsDamage(t *testing.T) {
 	writePayments(t, p, 13)
 	flipBits(t, p, 0, paymentBytes+75)
 	p.InspectDamage(t.Context(), 1, 2)
-	other := map[string]string{"/a": "/b", "/b": "/a"}[p.Dir()]
+	other := map[string]string{"/a": "/b", "/b": "/a"}[p.Dir().Path]
 	h.stop()
-	testutil.Must(t, files.Rename(p.log.Path(), filepath.Join(other, "t-0")))
+	testutil.Must(t, files.Rename(p.Path(), filepath.Join(other, "t-0")))
 	h.open()
 	mustRefuseOnly(t, h.partition("t", fivePayments), 1)
 }

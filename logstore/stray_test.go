@@ -74,11 +74,11 @@ func TestStrayComesBack(t *testing.T) {
 			}
 			for range 2 {
 				p = h.partition(topic)
-				if p.LogStartOffset() != 2 || p.LogEndOffset() != 5 || p.HighWatermark() != 5 || p.TopicID() != topicID {
+				if p.LogStartOffset() != 2 || p.LogEndOffset() != 5 || p.HighWatermark() != 5 || p.TopicID != topicID {
 					t.Fatalf("%s: from %d to %d", name, p.LogStartOffset(), p.LogEndOffset())
 				}
 				expect(t, p, "2", "3", "4")
-				if r, err := p.Append(produced(7, 0, 4, false, "4"), AppendOptions{}); err != nil || !r.Duplicate {
+				if r, err := p.AppendRecords(produced(7, 0, 4, false, "4"), AppendOptions{}); err != nil || !r.Duplicate {
 					t.Fatalf("%s: its producer is forgotten: %+v %v", name, r, err)
 				}
 				other = h.ensureID(topic, otherID)
@@ -203,7 +203,7 @@ func TestStrayKeepsItsEnd(t *testing.T) {
 	h := start(t, inMemory(t), func(o *Options) { o.FS = fsys })
 	p := h.partition("t")
 	put(t, p, records("a", "b"))
-	p.log.Progress.CleanedTo.Store(1)
+	p.Progress.CleanedTo.Store(1)
 	want := recovery.Handover{Point: 2, CleanedTo: 1, Acknowledged: 2}
 	setAside := func() {
 		t.Helper()

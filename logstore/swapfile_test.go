@@ -144,14 +144,14 @@ func TestTakeoverSetsAStraySwapFileAside(t *testing.T) {
 	var h history
 	old := a.create()
 	h.write(t, old, 60)
-	segments := old.log.Segments().All
+	segments := old.Segments().All
 	later := contentOf(t, m, segments[1].Path(layout.LogSuffix))
-	succeed(t, vfs.WriteFileAtomic(m, segments[0].Path(layout.LogSuffix+layout.SwapSuffix), old.log.Path(), later))
+	succeed(t, vfs.WriteFileAtomic(m, segments[0].Path(layout.LogSuffix+layout.SwapSuffix), old.Path(), later))
 	p, _ := b.takeOver(a.dir(), 1)
 	h.expect(t, p)
 	p, _ = c.takeOver(b.dir(), 2)
 	h.expect(t, p)
-	if aside := filesOf(t, m, p.log.Path(), layout.DamagedSuffix); len(aside) != 1 || !strings.Contains(b.logs.String(), "stray swap file") {
+	if aside := filesOf(t, m, p.Path(), layout.DamagedSuffix); len(aside) != 1 || !strings.Contains(b.logs.String(), "stray swap file") {
 		t.Errorf("set aside: %v\n%s", aside, b.logs)
 	}
 }

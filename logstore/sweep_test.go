@@ -30,7 +30,7 @@ func readSealed(t *testing.T, p *Partition) []Slice {
 	t.Helper()
 	var held []Slice
 	for offset := range int64(sweptSegments) {
-		s, err := p.Read(offset, 1, true, ReadUncommitted)
+		s, err := readAt(p, offset, 1, true, ReadUncommitted)
 		if err != nil {
 			t.Error(err)
 			break
@@ -59,7 +59,7 @@ func TestSweepsResumeAfterAnObstacle(t *testing.T) {
 	// Each obstacle opens all sealed segments, and keeps them open for as long as wait runs.
 	for name, obstacle := range map[string]func(t *testing.T, p *Partition, wait func()){
 		"a write holds the partition": func(t *testing.T, p *Partition, wait func()) {
-			locks := locallog.ForTests(&p.log)
+			locks := locallog.ForTests(&p.Log)
 			locks.Volume.Lock()
 			defer locks.Volume.Unlock()
 			locks.Append.Lock()
@@ -68,7 +68,7 @@ func TestSweepsResumeAfterAnObstacle(t *testing.T) {
 			wait()
 		},
 		"the segment list is being changed": func(t *testing.T, p *Partition, wait func()) {
-			defer p.log.BeginEditAnyway().End()
+			defer p.BeginEditAnyway().End()
 			releaseSlices(readSealed(t, p))
 			wait()
 		},

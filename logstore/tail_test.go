@@ -43,7 +43,7 @@ func onDisk(t *testing.T, change ...func(*Options)) *harness {
 // relaxed lets commits not sync.
 func relaxed(c *Config) { c.FlushMessages = 1 << 62 }
 
-func activeLog(p *Partition) string { return p.log.Segments().Active().Path(".log") }
+func activeLog(p *Partition) string { return p.Segments().Active().Path(".log") }
 
 func fileSize(t testing.TB, name string) int64 {
 	t.Helper()
@@ -145,7 +145,7 @@ func TestPaddingOfAnEarlierRelease(t *testing.T) {
 		put(t, p, records(strings.Repeat("y", 1000)))
 	}
 	values := fill(t, p, 0, 50)
-	second, firstSize, secondSize, end := activeLog(p), p.log.Segments().All[0].SizeBytes.Load(), p.log.Segments().Active().SizeBytes.Load(), p.LogEndOffset()
+	second, firstSize, secondSize, end := activeLog(p), p.Segments().All[0].SizeBytes.Load(), p.Segments().Active().SizeBytes.Load(), p.LogEndOffset()
 	h.kill()
 	for name, size := range map[string]int64{first: firstSize, second: secondSize} {
 		if err := os.Truncate(name, size+oldPaddingBytes); err != nil {
@@ -189,7 +189,7 @@ func TestPartOfAFailedWriteIsRemoved(t *testing.T) {
 	full.Store(true)
 	for _, left := range []int64{0, 500} {
 		stuck.Store(left > 0)
-		_, err := p.Append(records(strings.Repeat("x", 1000)), AppendOptions{})
+		_, err := p.AppendRecords(records(strings.Repeat("x", 1000)), AppendOptions{})
 		if !errors.Is(err, ErrStorage) || p.SizeBytes() != size || fileSize(t, file) != size+left {
 			t.Fatalf("%v: the log went from %d to %d bytes, its file has %d", err, size, p.SizeBytes(), fileSize(t, file))
 		}
@@ -209,16 +209,16 @@ func TestPartOfAFailedWriteIsRemoved(t *testing.T) {
 func TestExternalTruncation(t *testing.T) {
 	t.Parallel()
 	for name, notice := range map[string]func(t *testing.T, p *Partition){
-		"sync": func(_ *testing.T, p *Partition) { p.log.Sync() },
+		"sync": func(_ *testing.T, p *Partition) { p.Sync() },
 		"sync after an append has restored the length": func(t *testing.T, p *Partition) {
 			put(t, p, records("late"))
-			p.log.Sync()
+			p.Sync()
 		},
 		"roll": func(t *testing.T, p *Partition) {
-			c := p.Config()
+			c := *p.Config()
 			c.SegmentBytes = 100
 			p.SetConfig(c)
-			if _, err := p.Append(records("next"), AppendOptions{}); !errors.Is(err, ErrStorage) {
+			if _, err := p.AppendRecords(records("next"), AppendOptions{}); !errors.Is(err, ErrStorage) {
 				t.Errorf("the append that rolls: %v", err)
 			}
 		},
@@ -235,7 +235,7 @@ func TestExternalTruncation(t *testing.T) {
 			kept := fill(t, p, 0, 20)
 			file, size := activeLog(p), p.SizeBytes()
 			put(t, p, records("synced and lost"))
-			p.log.Sync()
+			p.Sync()
 			put(t, p, records("lost"))
 			testutil.Must(t, os.Truncate(file, size))
 			skipped.Add(int64(time.Second))

@@ -75,7 +75,7 @@ func (g *linkGuard) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 func writeWithTail(t testing.TB, h *history, p *Partition) {
 	t.Helper()
 	h.write(t, p, 30)
-	if err := checkpointer.WriteInnerSnapshot(&p.log); err != nil {
+	if err := checkpointer.WriteInnerSnapshot(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	h.write(t, p, 2) // a transaction is open
@@ -83,7 +83,7 @@ func writeWithTail(t testing.TB, h *history, p *Partition) {
 
 func compactNow(t *testing.T, p *Partition) {
 	t.Helper()
-	if err := checkpointer.WriteSeals(&p.log); err != nil {
+	if err := checkpointer.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	err := commit.ErrBusy
@@ -162,8 +162,8 @@ func TestMoveOfALinkedSegment(t *testing.T) {
 	b.s.mover.Wait()
 	h.write(t, p, 3)
 	b.crash()
-	if p = b.adopt(1); p.Dir() != "/w" {
-		t.Fatalf("it is in %s:\n%s", p.Dir(), b.logs)
+	if p = b.adopt(1); p.Dir().Path != "/w" {
+		t.Fatalf("it is in %s:\n%s", p.Dir().Path, b.logs)
 	}
 	h.expect(t, p)
 	b.expectQuiet()
@@ -195,9 +195,9 @@ func TestRepeatedTakeoversAddNoSegments(t *testing.T) {
 		p, staged := to.takeOver(from.dir(), epoch+1)
 		h.expect(t, p)
 		if epoch == 1 {
-			segments = len(p.log.Segments().All)
+			segments = len(p.Segments().All)
 		}
-		if n := len(p.log.Segments().All); epoch > 1 && (n != segments || staged.CopiedBytes != 0) {
+		if n := len(p.Segments().All); epoch > 1 && (n != segments || staged.CopiedBytes != 0) {
 			t.Fatalf("takeover %d: %d segments after %d, %+v", epoch+1, n, segments, staged)
 		}
 		to.s.checkpoint()
@@ -392,7 +392,7 @@ func TestTakeoverOfAPaddedLog(t *testing.T) {
 	var h history
 	old := a.create()
 	writeWithTail(t, &h, old)
-	g := old.log.Segments().Active()
+	g := old.Segments().Active()
 	a.kill()
 	f, err := m.OpenFile(g.Path(layout.LogSuffix), 0)
 	testutil.Must(t, err)
@@ -413,7 +413,7 @@ func TestTakeoverOfDamage(t *testing.T) {
 	var h history
 	old := a.create()
 	writeWithTail(t, &h, old)
-	g := old.log.Segments().Active()
+	g := old.Segments().Active()
 	a.kill()
 	overwrite := func(name string, at int64, with []byte) (was []byte) {
 		f, err := m.OpenFile(name, 0)

@@ -21,12 +21,12 @@ import (
 // evictScripted evicts the sealed segments of a scripted log.
 func (b *fakeBucket) evictScripted(t testing.TB, p *Partition) {
 	t.Helper()
-	c, before := scriptConfig(), p.Tiers().LocalStartOffset
+	c, before := scriptConfig(), p.Tier.Tiers().LocalStartOffset
 	c.CleanupCompact, c.CleanupDelete = false, true
 	evictSealed(&c)
 	p.SetConfig(c)
-	if b.evict(t, p); p.Tiers().LocalStartOffset == before {
-		t.Fatalf("nothing was evicted: %+v", p.Tiers())
+	if b.evict(t, p); p.Tier.Tiers().LocalStartOffset == before {
+		t.Fatalf("nothing was evicted: %+v", p.Tier.Tiers())
 	}
 	p.SetConfig(scriptConfig())
 }
@@ -52,14 +52,14 @@ func TestRemoteSegmentsTravelWithoutTheBucket(t *testing.T) {
 		func() *Partition { b.release(c, 2); return c.adopt(2) },
 		func() *Partition {
 			succeed(t, c.s.MoveTo("t", 0, "/w"))
-			if c.s.mover.Wait(); p.Dir() != "/w" {
-				t.Fatalf("it is in %s:\n%s", p.Dir(), c.logs)
+			if c.s.mover.Wait(); p.Dir().Path != "/w" {
+				t.Fatalf("it is in %s:\n%s", p.Dir().Path, c.logs)
 			}
 			return p
 		},
 		func() *Partition { c.crash(); return c.adopt(2) },
 		func() *Partition {
-			h.deleteRecords(t, p, p.Tiers().LocalStartOffset) // only the directory itself can tell after this
+			h.deleteRecords(t, p, p.Tier.Tiers().LocalStartOffset) // only the directory itself can tell after this
 			h.write(t, p, 30)
 			bucket.evictScripted(t, p)
 			h.deleteRecords(t, p, h.start+5)
@@ -69,13 +69,13 @@ func TestRemoteSegmentsTravelWithoutTheBucket(t *testing.T) {
 		},
 	} {
 		reads := bucket.reads.Load()
-		if p = step(); bucket.reads.Load() != reads || p.Tiers().RemoteSegments == 0 {
-			t.Fatalf("step %d has read the bucket, or left %+v", i, p.Tiers())
+		if p = step(); bucket.reads.Load() != reads || p.Tier.Tiers().RemoteSegments == 0 {
+			t.Fatalf("step %d has read the bucket, or left %+v", i, p.Tier.Tiers())
 		}
 		h.expect(t, p)
 		h.write(t, p, 15)
 		bucket.evictScripted(t, p)
-		if _, copies, err := remotelog.ReadAll(m, p.log.Path()); err != nil || len(copies.Snapshot) == 0 || len(copies.Epochs) == 0 {
+		if _, copies, err := remotelog.ReadAll(m, p.Path()); err != nil || len(copies.Snapshot) == 0 || len(copies.Epochs) == 0 {
 			t.Fatalf("after step %d the copies are %+v: %v", i, copies, err)
 		}
 		h.write(t, p, 15)
@@ -94,7 +94,7 @@ func TestMoveKeepsTheSnapshotsOfSegments(t *testing.T) {
 	new(history).write(t, p, 40)
 	succeed(t, a.s.MoveTo("t", 0, "/w"))
 	a.s.mover.Wait()
-	for _, g := range p.log.Segments().All[1:] {
+	for _, g := range p.Segments().All[1:] {
 		if _, err := m.Stat(layout.SegmentFile("/w/t-0", g.BaseOffset, layout.SnapshotSuffix)); err != nil {
 			t.Error(err)
 		}
@@ -193,7 +193,7 @@ func TestTakeoverInsideAnEviction(t *testing.T) {
 		watch(h, func() { bucket.evictScripted(t, p) })
 	}
 	h.write(t, p, 5)
-	h.start = p.Tiers().LocalStartOffset
+	h.start = p.Tier.Tiers().LocalStartOffset
 	watch(h, func() { new(history).deleteRecords(t, p, h.start) })
 	if count.Load() < 20 {
 		t.Errorf("only %d renames and removals", count.Load())
@@ -286,7 +286,7 @@ func TestStateOfRemoteSegmentsSurvivesLostFiles(t *testing.T) {
 				p.RaiseLeaderEpoch(3)
 				h.write(t, p, 4)
 				bucket.evictScripted(t, p)
-				list, err := remotelog.Read(m, p.log.Path())
+				list, err := remotelog.Read(m, p.Path())
 				if err != nil || list.Summary().EndOffset != 12 {
 					t.Fatalf("%+v: %v", list, err)
 				}
@@ -302,10 +302,10 @@ func TestStateOfRemoteSegmentsSurvivesLostFiles(t *testing.T) {
 					a.open()
 					p = a.adopt(4)
 				}
-				if isLost := p.RemoteLost() != nil; isLost != slices.Contains(lost, layout.RemoteName) {
-					t.Fatal(p.RemoteLost())
+				if isLost := p.Remote().Lost() != nil; isLost != slices.Contains(lost, layout.RemoteName) {
+					t.Fatal(p.Remote().Lost())
 				}
-				succeed(t, p.RebuildRemote(list))
+				succeed(t, p.Tier.RebuildRemote(list))
 				h.expect(t, p)
 			})
 		}
@@ -329,7 +329,7 @@ func TestMissingDirectoryOfATieredLogKeepsItsStart(t *testing.T) {
 		p, err := a.s.Ensure("t", topicID, 0, c)
 		succeed(t, err)
 		a.s.applyRetention()
-		if _, err := p.Read(5, 1<<20, true, ReadUncommitted); !errors.Is(err, ErrStorage) || p.LogStartOffset() != 5 || p.LogEndOffset() != int64(len(h.epochs)) {
+		if _, err := readAt(p, 5, 1<<20, true, ReadUncommitted); !errors.Is(err, ErrStorage) || p.LogStartOffset() != 5 || p.LogEndOffset() != int64(len(h.epochs)) {
 			t.Fatalf("the log has [%d, %d), and a read ends with %v", p.LogStartOffset(), p.LogEndOffset(), err)
 		}
 		a.restart()

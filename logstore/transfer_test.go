@@ -119,10 +119,10 @@ func appendScripted(p *Partition, offset int64) (AppendResult, error) {
 		b, key = batch.Builder{}, "filler"
 	case 3:
 		o.Origin = OriginCoordinator
-		return p.Append(batch.EndTxnMarker(nil, transactorID, 0, !scriptAborts(offset), 1, 1000+offset), o)
+		return p.AppendRecords(batch.EndTxnMarker(nil, transactorID, 0, !scriptAborts(offset), 1, 1000+offset), o)
 	}
 	b.Append(1000+offset, []byte(key), fmt.Append(nil, offset))
-	return p.Append(build(&b), o)
+	return p.AppendRecords(build(&b), o)
 }
 
 // history is what the holders that count have acknowledged.
@@ -171,7 +171,7 @@ func (h *history) verify(p *Partition) error {
 	if start != h.start || end < int64(len(h.epochs)) || p.store.Losses() != (Losses{}) {
 		return fmt.Errorf("the log has [%d, %d), acknowledged is [%d, %d), losses %+v", start, end, h.start, len(h.epochs), p.store.Losses())
 	}
-	aborted, err := p.AbortedTransactions(start, end, nil)
+	aborted, err := p.Reader().Aborted(nil, start, end, nil)
 	if err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (h *history) verify(p *Partition) error {
 func (h *history) readAll(p *Partition) (map[int64]bool, error) {
 	seen := map[int64]bool{}
 	for next := p.LogStartOffset(); next < p.LogEndOffset(); {
-		s, err := p.Read(next, 1<<20, true, ReadUncommitted)
+		s, err := readAt(p, next, 1<<20, true, ReadUncommitted)
 		if err != nil || s.Len == 0 {
 			return nil, fmt.Errorf("nothing at offset %d: %v", next, err)
 		}
@@ -269,20 +269,20 @@ func TestReleaseThereAndBack(t *testing.T) {
 	if b.adopt(1) != p || b.adopt(0).LeaderEpoch() != 1 || b.s.counters.RecoveredBytes.Load() != 0 {
 		t.Fatalf("epoch %d, %d bytes scanned", p.LeaderEpoch(), b.s.counters.RecoveredBytes.Load())
 	}
-	if _, err := p.Append(keyed(0, 1, "k=v"), AppendOptions{}); !errors.Is(err, ErrFencedLeaderEpoch) {
+	if _, err := p.AppendRecords(keyed(0, 1, "k=v"), AppendOptions{}); !errors.Is(err, ErrFencedLeaderEpoch) {
 		t.Fatalf("an append in the old epoch: %v", err)
 	}
 	h.expect(t, p)
 	h.write(t, p, 20)
 	compactNow(t, p)
-	cleanedTo := p.log.Progress.CleanedTo.Load()
+	cleanedTo := p.Progress.CleanedTo.Load()
 	b.release(a, 2)
 	a.s.checkpoint() // of the other partition
 	h.expect(t, a.adopt(2))
 	a.crash()
 	p = a.adopt(2)
-	if p.log.Progress.CleanedTo.Load() != cleanedTo || a.s.counters.RecoveredBytes.Load() != 0 {
-		t.Errorf("cleaned to %d, want %d; %d bytes scanned", p.log.Progress.CleanedTo.Load(), cleanedTo, a.s.counters.RecoveredBytes.Load())
+	if p.Progress.CleanedTo.Load() != cleanedTo || a.s.counters.RecoveredBytes.Load() != 0 {
+		t.Errorf("cleaned to %d, want %d; %d bytes scanned", p.Progress.CleanedTo.Load(), cleanedTo, a.s.counters.RecoveredBytes.Load())
 	}
 	h.write(t, p, 3)
 	h.expect(t, p)
@@ -321,7 +321,7 @@ func TestEnsureInChoosesTheLogDirectory(t *testing.T) {
 	h := start(t, inMemory(t), func(o *Options) { o.Dirs = []string{"/a", "/b"} })
 	for partition := range int32(3) {
 		p, err := h.s.EnsureIn("/b", Lead{"t", topicID, partition, 4}, DefaultConfig())
-		if err != nil || p.Dir() != "/b" || p.LeaderEpoch() != 4 {
+		if err != nil || p.Dir().Path != "/b" || p.LeaderEpoch() != 4 {
 			t.Fatalf("partition %d: %v", partition, err)
 		}
 	}
@@ -393,7 +393,7 @@ func TestReleasesShareJournalBlocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for p.log.Synced() == p.DurableOffset() {
+		for p.Synced() == p.DurableOffset() {
 			new(history).write(t, p, 1)
 		}
 	}

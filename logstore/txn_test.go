@@ -23,7 +23,7 @@ import (
 // mark ends a transaction as a coordinator does.
 func endTxn(t testing.TB, p *Partition, id int64, epoch int16, commit bool) int64 {
 	t.Helper()
-	r, err := p.Append(batch.EndTxnMarker(nil, id, epoch, commit, 1, 1000), AppendOptions{Origin: OriginCoordinator})
+	r, err := p.AppendRecords(batch.EndTxnMarker(nil, id, epoch, commit, 1, 1000), AppendOptions{Origin: OriginCoordinator})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestOverlappingTransactions(t *testing.T) {
 	if p.LastStableOffset() != 1 || p.HighWatermark() != 5 {
 		t.Fatalf("stable %d, high watermark %d", p.LastStableOffset(), p.HighWatermark())
 	}
-	if _, err := p.Append(produced(1, 0, 2, false, "outside"), AppendOptions{}); !errors.Is(err, ErrInvalidTxnState) {
+	if _, err := p.AppendRecords(produced(1, 0, 2, false, "outside"), AppendOptions{}); !errors.Is(err, ErrInvalidTxnState) {
 		t.Fatalf("a plain write in a transaction: %v", err)
 	}
 	if endTxn(t, p, 2, 0, true) != 5 || p.LastStableOffset() != 1 {
@@ -96,7 +96,7 @@ func TestOverlappingTransactions(t *testing.T) {
 	if p.LastStableOffset() != 7 {
 		t.Fatalf("stable %d", p.LastStableOffset())
 	}
-	if _, err := p.Append(produced(1, 0, 2, true, "zombie"), AppendOptions{}); !errors.Is(err, ErrInvalidProducerEpoch) {
+	if _, err := p.AppendRecords(produced(1, 0, 2, true, "zombie"), AppendOptions{}); !errors.Is(err, ErrInvalidProducerEpoch) {
 		t.Fatalf("a zombie: %v", err)
 	}
 	endTxn(t, p, 1, 1, true)
@@ -203,7 +203,7 @@ func TestLeaderEpochs(t *testing.T) {
 	h := start(t)
 	p := h.partition("a")
 	add := func(epoch int32) error {
-		_, err := p.Append(records("x"), AppendOptions{LeaderEpoch: epoch})
+		_, err := p.AppendRecords(records("x"), AppendOptions{LeaderEpoch: epoch})
 		return err
 	}
 	for _, epoch := range []int32{0, 0, 2, 2, 2, 5} {
@@ -251,7 +251,7 @@ func TestLeaderEpochs(t *testing.T) {
 
 func abortedOf(t testing.TB, p *Partition, from, to int64) []AbortedTxn {
 	t.Helper()
-	all, err := p.AbortedTransactions(from, to, nil)
+	all, err := p.Reader().Aborted(nil, from, to, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -271,16 +271,16 @@ func TestAbortedWithinASlice(t *testing.T) {
 		endTxn(t, p, i, 0, false)                     // 3 i + 2
 	}
 	stable := p.LastStableOffset()
-	if stable != 3*transactions || len(p.log.Segments().All) < 2 {
-		t.Fatalf("stable %d, %d segments", stable, len(p.log.Segments().All))
+	if stable != 3*transactions || len(p.Segments().All) < 2 {
+		t.Fatalf("stable %d, %d segments", stable, len(p.Segments().All))
 	}
 	for _, from := range []int64{0, 1, 2, 3, 100, 101, 299, stable - 1} {
 		for _, maxBytes := range []int{1, 200, 500, 3000, 1 << 20} {
-			s, err := p.Read(from, maxBytes, true, ReadCommitted)
+			s, err := readAt(p, from, maxBytes, true, ReadCommitted)
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, err := p.AbortedWithin(&s, from, stable, nil)
+			got, err := p.Reader().Aborted(&s, from, stable, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -322,10 +322,10 @@ func TestFailedSyncOfAnEndIsKept(t *testing.T) {
 	put(t, p, produced(7, 0, 0, true, "x"))
 	endTxn(t, p, 7, 0, false)
 	failing.Store(true)
-	if err := locallog.ForTests(&p.log).End.SyncSealed(p.log.Segments().Active()); !errors.Is(err, unix.EIO) {
+	if err := locallog.ForTests(&p.Log).End.SyncSealed(p.Segments().Active()); !errors.Is(err, unix.EIO) {
 		t.Fatalf("the sync itself: %v", err)
 	}
-	if p.log.Commits().Commit(); !errors.Is(p.Err(), unix.EIO) {
+	if p.Commits().Commit(); !errors.Is(p.Err(), unix.EIO) {
 		t.Fatalf("after the next commit: %v", p.Err())
 	}
 }

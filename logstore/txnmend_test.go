@@ -297,12 +297,12 @@ func TestTransactionIndexCopiedBeforeTheSnapshot(t *testing.T) {
 		put(t, p, produced(1, 0, i, true, "x"))
 		endTxn(t, p, 1, 0, false)
 	}
-	if err := checkpointer.WriteSeals(&p.log); err != nil {
+	if err := checkpointer.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	all := p.log.Segments().All
+	all := p.Segments().All
 	for i, g := range all[:len(all)-1] {
 		copied := slices.Index(order, fmt.Sprintf("%020d%s", g.BaseOffset, layout.TxnCopySuffix))
 		snapshot := slices.Index(order, fmt.Sprintf("%020d%s", all[i+1].BaseOffset, layout.SnapshotSuffix))
@@ -335,7 +335,7 @@ func TestBothTransactionIndexFilesLost(t *testing.T) {
 		a.damage(layout.TxnCopySuffix, missing)
 		a.h.open()
 		p := a.partition()
-		all := p.log.Segments().All
+		all := p.Segments().All
 		sealed := all[len(all)-1].BaseOffset
 		var want []AbortedTxn
 		for _, x := range a.all {

@@ -44,7 +44,7 @@ func TestRetentionWritesOneCheckpoint(t *testing.T) {
 	h.s.applyRetention()
 	for _, p := range h.s.All() {
 		if p.LogStartOffset() != 1 || p.SizeBytes() != 0 {
-			t.Errorf("%s starts at %d and has %d bytes", p.Topic(), p.LogStartOffset(), p.SizeBytes())
+			t.Errorf("%s starts at %d and has %d bytes", p.Topic, p.LogStartOffset(), p.SizeBytes())
 		}
 	}
 	if written.Load() != 1 {

@@ -56,7 +56,7 @@ func TestBadRecordsAreRefused(t *testing.T) {
 			"a varint of six bytes":         record(0, 0, 0x82, 0x80, 0x80, 0x80, 0x80, 0, 1, 1, 0),
 			"a negative length":             {13, 0, 0, 2, 1, 1, 0},
 		} {
-			_, err := p.Append(rawRecords(codec, 3, slices.Concat(first, middle, last)), AppendOptions{})
+			_, err := p.AppendRecords(rawRecords(codec, 3, slices.Concat(first, middle, last)), AppendOptions{})
 			if rejected, ok := errors.AsType[*RejectedError](err); !ok || rejected.Cause != ErrInvalidRecord || !strings.Contains(rejected.Message, " of 3: ") {
 				t.Errorf("codec %d, %s: %v", codec, name, err)
 			}
@@ -81,14 +81,14 @@ func TestTimestampsComeFromTheRecords(t *testing.T) {
 			return withoutLargestTimestamp(build(&b))
 		}
 		for _, ms := range []int64{jumpStartMs - 10_001, jumpStartMs + 3_600_001} {
-			_, err := p.Append(of(ms), AppendOptions{})
+			_, err := p.AppendRecords(of(ms), AppendOptions{})
 			if rejected, ok := errors.AsType[*RejectedError](err); !ok || rejected.Cause != ErrInvalidTimestamp || len(rejected.Records) != 1 || rejected.Records[0].BatchIndex != 1 {
 				t.Errorf("codec %d, timestamp %d: %v", codec, ms, err)
 			}
 		}
 		v := batch.View(of(jumpStartMs + 5))
 		put(t, p, v)
-		found, ok, err := p.OffsetForTimestamp(context.Background(), jumpStartMs+1, ReadUncommitted)
+		found, ok, err := p.Reader().OffsetForTimestamp(context.Background(), jumpStartMs+1, ReadUncommitted)
 		if v.MaxTimestamp() != jumpStartMs+5 || v.Validate() != nil || err != nil || !ok || found.Offset != 1 {
 			t.Errorf("codec %d: largest timestamp %d, %v; lookup %+v %v %v", codec, v.MaxTimestamp(), v.Validate(), found, ok, err)
 		}
@@ -104,7 +104,7 @@ func TestTrustedCompressedBatches(t *testing.T) {
 		"not compressed": rawRecords(batch.None, 2, garbage), "an unlikely count": rawRecords(batch.Zstd, 1000, garbage),
 		"no largest timestamp": withoutLargestTimestamp(rawRecords(batch.Zstd, 2, garbage)),
 	} {
-		if _, err := p.Append(b, AppendOptions{}); !errors.Is(err, ErrInvalidRecord) {
+		if _, err := p.AppendRecords(b, AppendOptions{}); !errors.Is(err, ErrInvalidRecord) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -136,8 +136,8 @@ func TestUntimedBatchesCountFromTheLastAppend(t *testing.T) {
 			clock.clockMs.Store(now + afterMs)
 			for topic, kept := range wantKept {
 				p := h.partition(topic, hour)
-				resolveErr := p.log.Reader().ResolveAges(now+afterMs, p.Config().RetentionMs)
-				if err := errors.Join(resolveErr, trim.Apply(&p.log, now+afterMs, false)); err != nil {
+				resolveErr := p.Reader().ResolveAges(now+afterMs, p.Config().RetentionMs)
+				if err := errors.Join(resolveErr, trim.Apply(&p.Log, now+afterMs, false)); err != nil {
 					t.Fatal(err)
 				}
 				if got := p.LogStartOffset() == 0; got != (kept && afterMs < hourMs) {
@@ -183,9 +183,9 @@ func TestReadSkipsEmptyBatches(t *testing.T) {
 	for offset := range p.LogEndOffset() {
 		want := left[slices.IndexFunc(left, func(r kept) bool { return r.offset >= offset })].offset
 		for _, maxBytes := range []int{1, 100, 1 << 20} {
-			s, err := p.ReadNoWait(offset, maxBytes, true, ReadUncommitted)
+			s, err := readNoWait(p, offset, maxBytes, true, ReadUncommitted)
 			if errors.Is(err, ErrWouldBlock) {
-				s, err = p.Read(offset, maxBytes, true, ReadUncommitted)
+				s, err = readAt(p, offset, maxBytes, true, ReadUncommitted)
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -204,7 +204,7 @@ func TestMaxDecompressedBytes(t *testing.T) {
 	limit := func(bytes int32) func(*Config) { return func(c *Config) { c.MaxDecompressedBytes = bytes } }
 	large := func() []byte { return keyed(batch.Zstd, 1000, "k="+strings.Repeat("x", 2000)) }
 	p := h.partition("c", compacted, limit(1000))
-	if _, err := p.Append(large(), AppendOptions{}); !errors.Is(err, ErrInvalidRecord) || !strings.Contains(err.Error(), "max.decompressed.message.bytes") {
+	if _, err := p.AppendRecords(large(), AppendOptions{}); !errors.Is(err, ErrInvalidRecord) || !strings.Contains(err.Error(), "max.decompressed.message.bytes") {
 		t.Errorf("produce: %v", err)
 	}
 	p = h.partition("c", compacted)
@@ -212,7 +212,7 @@ func TestMaxDecompressedBytes(t *testing.T) {
 		put(t, p, large())
 	}
 	p = h.partition("c", compacted, limit(1000))
-	if _, _, err := p.OffsetForTimestamp(context.Background(), 0, ReadUncommitted); !errors.Is(err, batch.ErrRecordTooLarge) {
+	if _, _, err := p.Reader().OffsetForTimestamp(context.Background(), 0, ReadUncommitted); !errors.Is(err, batch.ErrRecordTooLarge) {
 		t.Errorf("lookup: %v", err)
 	}
 	for range 2 {
@@ -240,7 +240,7 @@ func TestStoredBatchBeyondTheLimit(t *testing.T) {
 	sent := rawRecords(batch.Zstd, 1, slices.Concat(w.EncodeAll(before, nil), bytes.Repeat(w.EncodeAll(make([]byte, mib), nil), valueBytes/mib), w.EncodeAll([]byte{0}, nil)))
 	h := start(t, inMemory(t))
 	p := h.partition("c", compacted, func(c *Config) { c.SegmentBytes, c.DeleteRetentionMs = 100_000, 0 })
-	if _, err := p.Append(sent, AppendOptions{}); !errors.Is(err, ErrMessageTooLarge) {
+	if _, err := p.AppendRecords(sent, AppendOptions{}); !errors.Is(err, ErrMessageTooLarge) {
 		t.Fatalf("produce: %v", err)
 	}
 	putUnvalidated(t, p, sent)
@@ -253,7 +253,7 @@ func TestStoredBatchBeyondTheLimit(t *testing.T) {
 			t.Fatal("nothing to clean")
 		}
 	}
-	s, err := p.Read(0, 1<<20, true, ReadUncommitted)
+	s, err := readAt(p, 0, 1<<20, true, ReadUncommitted)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -261,7 +261,7 @@ func TestStoredBatchBeyondTheLimit(t *testing.T) {
 	if rest, ok := bytes.CutPrefix(content(t, &s), sent); !ok || len(rest) == 0 || batch.View(rest).BaseOffset() != 1 || batch.View(rest).RecordCount() != 1 {
 		t.Errorf("the batch is kept: %v; behind it: %.61x", ok, rest)
 	}
-	if found, ok, err := p.OffsetForTimestamp(context.Background(), 1000, ReadUncommitted); err != nil || !ok || found.Offset != 0 {
+	if found, ok, err := p.Reader().OffsetForTimestamp(context.Background(), 1000, ReadUncommitted); err != nil || !ok || found.Offset != 0 {
 		t.Errorf("lookup: %+v %v %v", found, ok, err)
 	}
 }

@@ -32,7 +32,7 @@ func onDroppingVolume(t *testing.T) (*harness, *droppingVolume) {
 	})
 	d.p = h.partition("a")
 	put(t, d.p, records("synced"))
-	d.p.log.Sync()
+	d.p.Sync()
 	d.set(d.report, nil)
 	return h, d
 }
@@ -47,9 +47,9 @@ func (d *droppingVolume) report(op vfs.Op) error {
 // drop turns the last record, which has this value, into zeros.
 func (d *droppingVolume) drop(value string) {
 	size := int64(len(records(value)))
-	f, err := d.mem.OpenFile(layout.SegmentFile(d.p.log.Path(), 0, layout.LogSuffix), 0)
+	f, err := d.mem.OpenFile(layout.SegmentFile(d.p.Path(), 0, layout.LogSuffix), 0)
 	if err == nil {
-		_, err = f.WriteAt(make([]byte, size), d.p.log.Segments().Active().SizeBytes.Load()-size)
+		_, err = f.WriteAt(make([]byte, size), d.p.Segments().Active().SizeBytes.Load()-size)
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
@@ -68,7 +68,7 @@ func TestFailedWriteRestoresDroppedPagesFromTheJournal(t *testing.T) {
 	h, d := onDroppingVolume(t)
 	put(t, d.p, records("journaled"))
 	d.drop("journaled")
-	if _, err := d.p.Append(records("refused"), AppendOptions{}); !errors.Is(err, ErrStorage) {
+	if _, err := d.p.AppendRecords(records("refused"), AppendOptions{}); !errors.Is(err, ErrStorage) {
 		t.Fatalf("the append that gets the error returned %v", err)
 	}
 	d.awaitRecovery()
@@ -81,7 +81,7 @@ func TestDroppedPagesAreNotJournaled(t *testing.T) {
 	t.Parallel()
 	h, d := onDroppingVolume(t)
 	resume := holdRounds(d.p.logDir().Commits)
-	_, err := d.p.Append(records("dropped"), AppendOptions{})
+	_, err := d.p.AppendRecords(records("dropped"), AppendOptions{})
 	d.drop("dropped")
 	done := make(chan error, 1)
 	d.p.WhenCommitted(&Waiter{Offset: 2, Done: func(_ *Waiter, err error) { done <- err }})
@@ -107,14 +107,14 @@ func TestSyncDoesNotCountIfAWriteHasTakenItsError(t *testing.T) {
 	d.set(func(op vfs.Op) error {
 		if op.Kind == vfs.OpDatasync && strings.HasSuffix(op.Name, layout.LogSuffix) && !raced.Swap(true) {
 			d.drop("journaled")
-			if _, err := d.p.Append(records("refused"), AppendOptions{}); err == nil {
+			if _, err := d.p.AppendRecords(records("refused"), AppendOptions{}); err == nil {
 				t.Error("the append has not got the error")
 			}
 		}
 		return d.report(op)
 	}, nil)
-	edit := d.p.log.BeginEditAnyway() // the recovery waits, so that the sync ends first
-	d.p.log.Sync()
+	edit := d.p.BeginEditAnyway() // the recovery waits, so that the sync ends first
+	d.p.Sync()
 	edit.End()
 	d.awaitRecovery()
 	h.restart()

@@ -53,7 +53,7 @@ func (c *Coordinators) describeProducers(r *codec.Request, request *kmsg.Describ
 		if r.AnswerRefused() {
 			return nil, nil
 		}
-		producers, stalled := log.TryProducers()
+		producers, stalled := log.Producers().TryList()
 		if stalled != nil {
 			return nil, kerr.NotLeaderForPartition // retriable, as for an append to a stalled volume
 		}

@@ -31,7 +31,7 @@ func FuzzPeerRequest(f *testing.F) {
 		c := b.mode.(*cluster)
 		switch method % methods {
 		case markers:
-			id := k.addTopic("orders", b).TopicID()
+			id := k.addTopic("orders", b).TopicID
 			request = bytes.ReplaceAll(request, placeholder[:], id[:])
 			_, targets, malformed := decodeMarkers(request)
 			wantPeerCodes(t, c.serveMarkers, request, len(targets), malformed)

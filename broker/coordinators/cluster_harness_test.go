@@ -95,7 +95,7 @@ func (k *testCluster) addTopic(name string, holder *testBroker) *logstore.Partit
 	log, err := store.Ensure(name, meta.NewUUID(), 0, logstore.DefaultConfig())
 	testutil.Must(k.t, err)
 	k.update(func(c *assignment.Change) {
-		c.PutTopic(&assignment.Topic{ID: log.TopicID(), Name: name, Phase: assignment.Active, Partitions: []assignment.Partition{{Holder: holder.id, Created: true}}})
+		c.PutTopic(&assignment.Topic{ID: log.TopicID, Name: name, Phase: assignment.Active, Partitions: []assignment.Partition{{Holder: holder.id, Created: true}}})
 	})
 	for _, b := range k.brokers() {
 		b.known.Store(name, log)
@@ -105,17 +105,17 @@ func (k *testCluster) addTopic(name string, holder *testBroker) *logstore.Partit
 }
 
 func (k *testCluster) setPhase(log *logstore.Partition, phase assignment.TopicPhase) {
-	k.update(func(c *assignment.Change) { c.EditTopic(log.TopicID()).Phase = phase })
+	k.update(func(c *assignment.Change) { c.EditTopic(log.TopicID).Phase = phase })
 }
 
 // takeOver gives a partition to another broker without telling its holder.
 func (k *testCluster) takeOver(log *logstore.Partition, to *testBroker) {
 	k.update(func(c *assignment.Change) {
-		p := &c.EditTopic(log.TopicID()).Partitions[0]
+		p := &c.EditTopic(log.TopicID).Partitions[0]
 		p.Holder, p.Epoch = to.id, p.Epoch+1
 	})
 	// A marker of an unknown producer raises the log's epoch and means nothing else.
-	_, err := log.Append(batch.EndTxnMarker(nil, 999, 0, false, 0, 0), logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: log.LeaderEpoch() + 1})
+	_, err := log.AppendRecords(batch.EndTxnMarker(nil, 999, 0, false, 0, 0), logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: log.LeaderEpoch() + 1})
 	testutil.Must(k.t, err)
 	to.serve(log)
 }
@@ -126,13 +126,13 @@ func (k *testCluster) move(log *logstore.Partition, from, to *testBroker) {
 }
 
 func (b *testBroker) serve(log *logstore.Partition) {
-	b.PartitionAdded(log.Topic(), 0, log)
+	b.PartitionAdded(log.Topic, 0, log)
 	b.served.Store(log, true)
 }
 
 func (b *testBroker) release(log *logstore.Partition) {
 	b.served.Delete(log)
-	b.PartitionRemoved(log.Topic(), 0)
+	b.PartitionRemoved(log.Topic, 0)
 }
 
 func (b *testBroker) Current() *assignment.State {
@@ -165,7 +165,7 @@ func (b *testBroker) confirmFence(done func(error)) {
 
 func (b *testBroker) findUnserved(name string, _ int32) *logstore.Partition {
 	for log := range b.unserved.Range {
-		if log := log.(*logstore.Partition); log.Topic() == name {
+		if log := log.(*logstore.Partition); log.Topic == name {
 			return log
 		}
 	}
@@ -181,7 +181,7 @@ func (b *testBroker) Topic(name string) Topic {
 
 func (b *testBroker) TopicByID(id meta.UUID) Topic {
 	for _, log := range b.known.Range {
-		if log := log.(*logstore.Partition); log.TopicID() == id {
+		if log := log.(*logstore.Partition); log.TopicID == id {
 			return testTopic{b, log}
 		}
 	}
@@ -193,8 +193,8 @@ type testTopic struct {
 	log    *logstore.Partition
 }
 
-func (t testTopic) Name() string    { return t.log.Topic() }
-func (t testTopic) ID() meta.UUID   { return t.log.TopicID() }
+func (t testTopic) Name() string    { return t.log.Topic }
+func (t testTopic) ID() meta.UUID   { return t.log.TopicID }
 func (t testTopic) Partitions() int { return 1 }
 func (t testTopic) Log(int32) (*logstore.Partition, *kerr.Error) {
 	if _, ok := t.broker.served.Load(t.log); !ok {
@@ -224,9 +224,9 @@ func (b *testBroker) enlist(topic string, epoch int16, add bool) error {
 // produce adds the partition to the transaction through its holder and appends a record.
 func (k *testCluster) produce(holder *testBroker, log *logstore.Partition, epoch int16) {
 	k.t.Helper()
-	testutil.Eventually(k.t, func() error { return holder.enlist(log.Topic(), epoch, true) })
+	testutil.Eventually(k.t, func() error { return holder.enlist(log.Topic, epoch, true) })
 	b := batch.Builder{Transactional: true, HasProducer: true, ProducerID: testProducerID, ProducerEpoch: epoch}
-	for _, p := range log.Producers() {
+	for _, p := range log.Producers().List() {
 		if p.ID == testProducerID {
 			b.BaseSequence = p.LastSequence + 1
 		}
@@ -234,7 +234,7 @@ func (k *testCluster) produce(holder *testBroker, log *logstore.Partition, epoch
 	b.Append(time.Now().UnixMilli(), nil, []byte("record"))
 	records, err := b.Build(nil)
 	testutil.Must(k.t, err)
-	_, err = log.Append(records, logstore.AppendOptions{LeaderEpoch: log.LeaderEpoch()})
+	_, err = log.AppendRecords(records, logstore.AppendOptions{LeaderEpoch: log.LeaderEpoch()})
 	testutil.Must(k.t, err)
 }
 
@@ -266,12 +266,12 @@ func (k *testCluster) wantRetries(coordinator *testBroker) {
 
 func (k *testCluster) wantOpen(log *logstore.Partition, want bool) {
 	k.t.Helper()
-	for _, p := range log.Producers() {
+	for _, p := range log.Producers().List() {
 		if p.ID == testProducerID && (p.TxnFirstOffset >= 0) == want {
 			return
 		}
 	}
-	k.t.Fatalf("%s has the producers %+v; want an open transaction: %v", log.Topic(), log.Producers(), want)
+	k.t.Fatalf("%s has the producers %+v; want an open transaction: %v", log.Topic, log.Producers().List(), want)
 }
 
 func (b *testBroker) commitOffset(t *testing.T, topic string, offset int64) error {

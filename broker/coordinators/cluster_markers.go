@@ -206,7 +206,7 @@ func (c *cluster) writeHeldMarker(m marker, target markerTarget, done func(error
 func (c *cluster) heldLog(topic *assignment.Topic, partition int32) *logstore.Partition {
 	for range 2 { // the second pass finds a partition that entered the trash between the two lookups
 		if unserved := c.coordinators.trashedLog; unserved != nil {
-			if log := unserved(topic.Name, partition); log != nil && log.TopicID() == topic.ID {
+			if log := unserved(topic.Name, partition); log != nil && log.TopicID == topic.ID {
 				return log
 			}
 		}

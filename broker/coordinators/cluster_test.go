@@ -117,8 +117,8 @@ func TestMarkersOfRemovedTopics(t *testing.T) {
 			}
 			k.update(func(change *assignment.Change) {
 				change.EditIncarnation(k.c.id).Phase = c.holder
-				if change.EditTopic(data.TopicID()).Phase = c.topic; c.topic == "" {
-					change.RemoveTopic(data.TopicID())
+				if change.EditTopic(data.TopicID).Phase = c.topic; c.topic == "" {
+					change.RemoveTopic(data.TopicID)
 				}
 			})
 			k.commit(k.a, 0, txn.Version2)
@@ -147,7 +147,7 @@ func TestLateMarkersDoNotEndTheNextTransaction(t *testing.T) {
 	}{{0, 1, kerr.TransactionCoordinatorFenced}, {1, 0, kerr.NotLeaderForPartition}} {
 		codes := make(chan []int16, 1)
 		late := marker{producerID: testProducerID, coordinatorEpoch: c.coordinatorEpoch, commit: true}
-		k.c.mode.(*cluster).writeHeldMarkers(late, []markerTarget{{data.TopicID(), 0, c.leaderEpoch}}, func(c []int16) { codes <- c })
+		k.c.mode.(*cluster).writeHeldMarkers(late, []markerTarget{{data.TopicID, 0, c.leaderEpoch}}, func(c []int16) { codes <- c })
 		if got := kerr.ErrorForCode((<-codes)[0]); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}

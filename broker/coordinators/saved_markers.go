@@ -73,6 +73,6 @@ func (c *Coordinators) AppendSavedMarker(ctx context.Context, log *logstore.Part
 		}
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("a marker in %s-%d is not committed: %w", log.Topic(), log.ID(), ctx.Err())
+		return fmt.Errorf("a marker in %s-%d is not committed: %w", log.Topic, log.ID, ctx.Err())
 	}
 }

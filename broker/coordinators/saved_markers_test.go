@@ -16,14 +16,14 @@ func TestMarkerIsSavedForTheTrashOfADeadBroker(t *testing.T) {
 	k.c.release(data)
 	k.update(func(change *assignment.Change) {
 		change.EditIncarnation(k.c.id).Phase = assignment.Dead
-		topic := change.EditTopic(data.TopicID())
+		topic := change.EditTopic(data.TopicID)
 		topic.Phase, topic.Removal = assignment.Trashed, &assignment.Removal{}
 	})
 	k.commit(k.a, 0, txn.Version2)
 	k.awaitComplete(k.a)
 	k.wantOpen(data, true)
 
-	markers := k.a.Current().Topics[data.TopicID()].Removal.Markers
+	markers := k.a.Current().Topics[data.TopicID].Removal.Markers
 	if len(markers) != 1 || !markers[0].Commit {
 		t.Fatalf("the saved markers are %+v", markers)
 	}

@@ -47,7 +47,7 @@ func newShareCluster(t *testing.T) *shareCluster {
 		b.submitWork = func(work func()) bool { go work(); return true }
 	}
 	k.jobs, k.states = k.addTopic("jobs", k.a), k.addTopic(meta.ShareGroupStateTopic, k.c)
-	k.key = sharestate.Key{Group: "workers", TopicID: k.jobs.TopicID()}
+	k.key = sharestate.Key{Group: "workers", TopicID: k.jobs.TopicID}
 	k.want(k.initialize(1, 0), nil)
 	return k
 }

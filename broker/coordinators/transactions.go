@@ -121,10 +121,10 @@ func (c *Coordinators) writeMarker(topicName string, partition int32, m marker, 
 
 // appendMarker is writeMarker for a log that has been found.
 func (c *Coordinators) appendMarker(log *logstore.Partition, m marker, done func(err error)) {
-	switch k := c.kindOfTopic[log.Topic()]; {
+	switch k := c.kindOfTopic[log.Topic]; {
 	case k == c.groups.kind:
 		// That log has one writer, the group shard; its offsets count from the marker on.
-		c.groups.Submit(log.ID(), coord.Event[*group.Machine]{
+		c.groups.Submit(log.ID, coord.Event[*group.Machine]{
 			Run: func(machine *group.Machine, t *coord.Turn) {
 				machine.EndTransaction(t, m.producerID, m.epoch, m.coordinatorEpoch, m.commit, m.raised, coord.Once(t, done))
 			},
@@ -147,7 +147,7 @@ func (c *Coordinators) appendMarker(log *logstore.Partition, m marker, done func
 			}
 			log.WhenCommitted(result.Waiter(done))
 		}
-		if log.SeveralVolumes() { // this goroutine also serves partitions of other volumes, and the write may block
+		if log.Env.Segments.SeveralVolumes() { // this goroutine also serves partitions of other volumes, and the write may block
 			go write()
 		} else {
 			write()

@@ -18,15 +18,15 @@ func FinishDeletions(store *logstore.Store, history meta.History, objects []meta
 		}
 	}
 	for _, p := range store.All() {
-		id := meta.UUID(p.TopicID())
+		id := meta.UUID(p.TopicID)
 		if id.IsZero() || lives[id] || !history.TopicDeleted(id) {
 			continue
 		}
-		if err := store.Delete(p.Topic(), p.ID()); err != nil {
-			logger.Error("the data of a deleted topic could not be removed", "topic", p.Topic(), "partition", p.ID(), "topicId", id.String(), "error", err)
+		if err := store.Delete(p.Topic, p.ID); err != nil {
+			logger.Error("the data of a deleted topic could not be removed", "topic", p.Topic, "partition", p.ID, "topicId", id.String(), "error", err)
 			continue
 		}
-		logger.Info("removed the data of a topic whose deletion was interrupted", "topic", p.Topic(), "partition", p.ID(), "topicId", id.String())
+		logger.Info("removed the data of a topic whose deletion was interrupted", "topic", p.Topic, "partition", p.ID, "topicId", id.String())
 	}
 }
 

@@ -94,7 +94,12 @@ func restoreDamaged(t *testing.T, mirrored bool) {
 			defer func() { testutil.Must(t, store.Close(t.Context())) }()
 			p := store.Get("t", 0)
 			for offset := range int64(9) {
-				slice, err := p.Read(max(offset, p.LogStartOffset()), 1, true, logstore.ReadLogEnd)
+				slice, err := p.Reader().Read(logstore.ReadRequest{
+					Offset:      max(offset, p.LogStartOffset()),
+					MaxBytes:    1,
+					MinOneBatch: true,
+					Isolation:   logstore.ReadLogEnd,
+				})
 				testutil.Must(t, err)
 				content := make([]byte, slice.Len)
 				testutil.Must(t, slice.CopyTo(content))
@@ -105,8 +110,8 @@ func restoreDamaged(t *testing.T, mirrored bool) {
 			if p.LogEndOffset() != 9 || !strings.Contains(said, "lost") {
 				t.Errorf("the log ends at %d: %s", p.LogEndOffset(), said)
 			}
-			if mirrored && !strings.Contains(p.Mirror().Stopped, fmt.Sprint("lost the offsets ", lost[0])) {
-				t.Errorf("the copy has %+v", p.Mirror())
+			if mirrored && !strings.Contains(p.Mirror().File.Stopped, fmt.Sprint("lost the offsets ", lost[0])) {
+				t.Errorf("the copy has %+v", p.Mirror().File)
 			}
 		})
 	}

@@ -126,7 +126,7 @@ func TestMovesFollowDynamicConfig(t *testing.T) {
 	}
 	put()
 	p := c.store.Get("data", 0)
-	from, to := p.Dir(), c.store.Dirs()[0]
+	from, to := p.Dir().Path, c.store.Dirs()[0]
 	if from == to {
 		to = c.store.Dirs()[1]
 	}
@@ -142,8 +142,8 @@ func TestMovesFollowDynamicConfig(t *testing.T) {
 		t.Helper()
 		for range 20 {
 			put()
-			if future, _, _ := p.Future(); future != to || p.Dir() != from {
-				t.Fatalf("it lies in %s and is moved to %q", p.Dir(), future)
+			if future, _, _ := p.Future(); future != to || p.Dir().Path != from {
+				t.Fatalf("it lies in %s and is moved to %q", p.Dir().Path, future)
 			}
 		}
 	}
@@ -155,7 +155,7 @@ func TestMovesFollowDynamicConfig(t *testing.T) {
 	if code := c.alter(kmsg.ConfigResourceTypeBroker, "1", rate, ""); code != 0 {
 		t.Fatalf("code %d", code)
 	}
-	testutil.Await(t, "the partition has moved", func() bool { return p.Dir() == to })
+	testutil.Await(t, "the partition has moved", func() bool { return p.Dir().Path == to })
 }
 
 // TestConsumerGroupsFollowTheirConfig: what is set for one group by IncrementalAlterConfigs holds for its members: the
@@ -245,7 +245,7 @@ func TestTopicFileThatComesBack(t *testing.T) {
 		topic := c.images.Load().Topic("data")
 		return topic != nil && topic.ID == id
 	})
-	if p := c.store.Get("data", 0); p.LogEndOffset() != 1 || p.TopicID() != id || strays() != 0 {
+	if p := c.store.Get("data", 0); p.LogEndOffset() != 1 || p.TopicID != id || strays() != 0 {
 		t.Errorf("it has %d records, and %d are aside", p.LogEndOffset(), strays())
 	}
 }

@@ -97,10 +97,10 @@ func censusOf(store *logstore.Store) (c storeCensus) {
 	for _, p := range store.All() { // by topic
 		c.partitions++
 		size := p.SizeBytes()
-		if at, ok := dirs[p.Dir()]; ok {
+		if at, ok := dirs[p.Dir().Path]; ok {
 			c.dirs[at].partitions++
 			c.dirs[at].bytes += size
-			if p.Uncleanable() {
+			if p.Compaction.Uncleanable() {
 				c.dirs[at].uncleanable++
 			}
 		}
@@ -110,7 +110,7 @@ func censusOf(store *logstore.Store) (c storeCensus) {
 		if to, _, _ := p.Future(); to != "" {
 			c.moving++
 		}
-		if topic := p.Topic(); topic != last {
+		if topic := p.Topic; topic != last {
 			last = topic
 			if c.topicCount++; c.topicCount <= limits.MetricsTopics {
 				c.topics = append(c.topics, topicCensus{topic: topic})
@@ -121,7 +121,7 @@ func censusOf(store *logstore.Store) (c storeCensus) {
 			t.partitions++
 			t.bytes += size
 			end := p.LogEndOffset()
-			t.records += end - p.Gaps().Count(0, end)
+			t.records += end - p.Gaps().List().Count(0, end)
 		}
 	}
 	return c

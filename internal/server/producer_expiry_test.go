@@ -24,5 +24,5 @@ func TestIdleProducersExpireAtTheirOwnInterval(t *testing.T) {
 	if err != nil || record.ProducerID < 0 {
 		t.Fatalf("no idempotent write: %+v, %v", record, err)
 	}
-	testutil.Await(t, "the producer is forgotten", func() bool { return len(s.store.All()[0].Producers()) == 0 })
+	testutil.Await(t, "the producer is forgotten", func() bool { return len(s.store.All()[0].Producers().List()) == 0 })
 }

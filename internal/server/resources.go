@@ -62,8 +62,8 @@ func (s *Server) existingPartitions(topic string, id meta.UUID) (count int32) {
 		return leadingPartitions(s.store, topic, id)
 	}
 	for _, p := range s.store.All() {
-		if p.Topic() == topic && p.TopicID() == id {
-			count = max(count, p.ID()+1)
+		if p.Topic == topic && p.TopicID == id {
+			count = max(count, p.ID+1)
 		}
 	}
 	return count

@@ -44,7 +44,12 @@ func damagedPayments(t *testing.T, sealed bool) (dir string) {
 }
 
 func (c *configured) refusesOffset(topic string, offset int64) bool {
-	slice, err := c.store.Get(topic, 0).Read(offset, 1, true, logstore.ReadUncommitted)
+	slice, err := c.store.Get(topic, 0).Reader().Read(logstore.ReadRequest{
+		Offset:      offset,
+		MaxBytes:    1,
+		MinOneBatch: true,
+		Isolation:   logstore.ReadUncommitted,
+	})
 	slice.Release()
 	return errors.Is(err, logstore.ErrCorruptMessage)
 }

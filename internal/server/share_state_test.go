@@ -95,7 +95,12 @@ func (c *configured) mustWork(want ...int64) {
 // storesShareState replays the log of the share coordinator.
 func (c *configured) storesShareState(id meta.UUID) bool {
 	log, m := c.store.Get(meta.ShareGroupStateTopic, 0), sharestate.NewMachine(sharestate.Config{})
-	slice, err := log.Read(log.LogStartOffset(), 1<<20, true, logstore.ReadLogEnd)
+	slice, err := log.Reader().Read(logstore.ReadRequest{
+		Offset:      log.LogStartOffset(),
+		MaxBytes:    1 << 20,
+		MinOneBatch: true,
+		Isolation:   logstore.ReadLogEnd,
+	})
 	if err != nil {
 		return c.storesShareState(id) // it was pruned meanwhile
 	}

@@ -96,7 +96,7 @@ func storageFaults(store *logstore.Store) string {
 		faults = append([]string{why}, faults...)
 	}
 	for _, p := range store.Stalled() {
-		faults = append(faults, fmt.Sprintf("%s-%d: the disk of %s does not answer", p.Topic(), p.ID(), p.Dir()))
+		faults = append(faults, fmt.Sprintf("%s-%d: the disk of %s does not answer", p.Topic, p.ID, p.Dir().Path))
 	}
 	if more := len(faults) - named; more > 0 {
 		faults = append(faults[:named:named], fmt.Sprintf("%d more", more))

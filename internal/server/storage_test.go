@@ -62,7 +62,7 @@ func TestReadinessNamesStorageFaults(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := p.Append(records, logstore.AppendOptions{})
+		r, err := p.AppendRecords(records, logstore.AppendOptions{})
 		if err != nil {
 			return err
 		}

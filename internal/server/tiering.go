@@ -74,7 +74,7 @@ func (s *Server) startTiering(context.Context) error {
 	poller.Memory = s.memory.Archiver
 	poller.Partitions = func(yield func(tiering.Partition) bool) {
 		for _, p := range store.All() {
-			if !yield(p) {
+			if !yield(tiering.Partition{Topic: p.Topic, TopicID: p.TopicID, ID: p.ID, Tier: &p.Tier}) {
 				return
 			}
 		}
@@ -122,18 +122,18 @@ func addTierMetrics(add obs.Add, store *logstore.Store) {
 	var topics []topicTiers
 	var segments, lost int64
 	for _, p := range store.All() { // by topic
-		if p.RemoteLost() != nil {
+		if p.Remote().Lost() != nil {
 			lost++
 		}
-		if !p.Config().RemoteStorage && !p.IsRemote(p.LogStartOffset()) {
+		if !p.Config().RemoteStorage && !p.Reader().IsRemote(p.LogStartOffset()) {
 			continue
 		}
-		if len(topics) == 0 || topics[len(topics)-1].name != p.Topic() {
-			topics = append(topics, topicTiers{name: p.Topic()})
+		if len(topics) == 0 || topics[len(topics)-1].name != p.Topic {
+			topics = append(topics, topicTiers{name: p.Topic})
 		}
-		sum, t := &topics[len(topics)-1], p.Tiers()
+		sum, t := &topics[len(topics)-1], p.Tier.Tiers()
 		sum.RemoteBytes, sum.TieredBytes, sum.LagBytes = sum.RemoteBytes+t.RemoteBytes, sum.TieredBytes+t.TieredBytes, sum.LagBytes+t.LagBytes
-		sum.stalledMs = max(sum.stalledMs, p.EvictionStalledMs())
+		sum.stalledMs = max(sum.stalledMs, p.Tier.StalledMs())
 		segments += t.RemoteSegments
 	}
 	add("kaas_remote_segments", float64(segments))

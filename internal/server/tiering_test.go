@@ -104,7 +104,7 @@ func (b *tieredBroker) fetchError(offset int64) error {
 	request.ReplicaID, request.MaxWaitMillis, request.MinBytes, request.MaxBytes = -1, 10_000, 1, 1
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.FetchOffset, p.PartitionMaxBytes = offset, 1
-	request.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: b.store.Get("orders", 0).TopicID(), Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	request.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: b.store.Get("orders", 0).TopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	return kerr.ErrorForCode(ask[*kmsg.FetchResponse](b.configured, request).Topics[0].Partitions[0].ErrorCode)
 }
 

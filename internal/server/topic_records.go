@@ -35,7 +35,7 @@ func (r topicRecords) Declared(topic string) { r.bin.Declare(topic) }
 // leadingPartitions counts the open partitions of a topic up to the first that is missing.
 func leadingPartitions(logs *logstore.Store, topic string, id meta.UUID) (count int32) {
 	for {
-		if p := logs.Get(topic, count); p == nil || p.TopicID() != id {
+		if p := logs.Get(topic, count); p == nil || p.TopicID != id {
 			return count
 		}
 		count++

@@ -31,7 +31,7 @@ func (c *configured) cutNow() time.Time {
 // gapEnd is the offset of the first record after the restore of a topic.
 func (c *configured) gapEnd(topic string) int64 {
 	c.t.Helper()
-	gaps := c.store.Get(topic, 0).Gaps()
+	gaps := c.store.Get(topic, 0).Gaps().List()
 	if len(gaps) != 1 {
 		c.t.Fatalf("%s has the gaps %v, want one", topic, gaps)
 	}
@@ -159,7 +159,7 @@ func TestUndoOfATieredTopicDownloadsNoClosedSegment(t *testing.T) {
 			awaitEviction := func(end int64) {
 				testutil.Await(t, "all records are evicted", func() bool {
 					p := c.store.Get("orders", 0)
-					return p != nil && p.Tiers().LocalStartOffset == end
+					return p != nil && p.Tier.Tiers().LocalStartOffset == end
 				})
 			}
 			c.fill("orders", 3, map[string]*string{"remote.storage.enable": new("true"), "retention.ms": new("-1"), "local.retention.ms": new("1")})

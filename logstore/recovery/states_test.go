@@ -84,17 +84,27 @@ func expectCleanScrub(t *testing.T, s *logstore.Store) {
 
 // consume describes the partition as "read" does in the data.
 func consume(t *testing.T, p *logstore.Partition) (read string) {
-	start, local := p.LogStartOffset(), p.Tiers().LocalStartOffset
+	start, local := p.LogStartOffset(), p.Tier.Tiers().LocalStartOffset
 	if start < local {
-		if read = fmt.Sprintf("remote %d-%d ", start, local-1); p.RemoteLost() != nil {
+		if read = fmt.Sprintf("remote %d-%d ", start, local-1); p.Remote().Lost() != nil {
 			read = "unlisted " + read
 		}
-		if _, err := p.Read(start, 1, true, logstore.ReadCommitted); !errors.Is(err, logstore.ErrStorage) {
+		if _, err := p.Reader().Read(logstore.ReadRequest{
+			Offset:      start,
+			MaxBytes:    1,
+			MinOneBatch: true,
+			Isolation:   logstore.ReadCommitted,
+		}); !errors.Is(err, logstore.ErrStorage) {
 			t.Errorf("a remote read without a bucket: %v", err)
 		}
 	}
 	for next := local; next < p.LogEndOffset(); {
-		slice, err := p.Read(next, 1, true, logstore.ReadCommitted)
+		slice, err := p.Reader().Read(logstore.ReadRequest{
+			Offset:      next,
+			MaxBytes:    1,
+			MinOneBatch: true,
+			Isolation:   logstore.ReadCommitted,
+		})
 		testutil.Must(t, err)
 		v := make(batch.View, slice.Len)
 		err = slice.CopyTo(v)

@@ -60,7 +60,7 @@ func (m *CopyMemory) Buffer(r *codec.Request, bytes int) *bufpool.Buf {
 // CopySlice replaces a slice by its intact batches, which it copies to the position at of a buffer.
 // After an error the slice is empty. It may block.
 func CopySlice(log *logstore.Partition, s *logstore.Slice, to *bufpool.Buf, at int) error {
-	n, err := log.CopyIntact(s, to.B[at:at+s.Len])
+	n, err := log.Reader().CopyIntact(s, to.B[at:at+s.Len])
 	s.Release()
 	if err != nil {
 		*s = logstore.Slice{}

@@ -72,7 +72,7 @@ func appendValue(t *testing.T, log *logstore.Partition, value string, awaitsComm
 	builder.Append(time.Now().UnixMilli(), nil, []byte(value))
 	records, err := builder.Build(nil)
 	testutil.Must(t, err)
-	result, err := log.Append(records, logstore.AppendOptions{
+	result, err := log.AppendRecords(records, logstore.AppendOptions{
 		LeaderEpoch: log.LeaderEpoch(), AwaitsCommit: awaitsCommit,
 	})
 	testutil.Must(t, err)
@@ -95,7 +95,12 @@ func readBuffered(t *testing.T, log *logstore.Partition, fileBytes int) (slice l
 		}
 		batchBytes := appendValue(t, log, strings.Repeat("m", 10_000), true)
 		var err error
-		slice, err = log.Read(offset, 1<<20, true, logstore.ReadUncommitted)
+		slice, err = log.Reader().Read(logstore.ReadRequest{
+			Offset:      offset,
+			MaxBytes:    1 << 20,
+			MinOneBatch: true,
+			Isolation:   logstore.ReadUncommitted,
+		})
 		testutil.Must(t, err)
 		return len(slice.Buffered()) == batchBytes
 	})

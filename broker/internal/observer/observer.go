@@ -312,9 +312,9 @@ func (o *Observer) attach(log *logstore.Partition) *served.Partition {
 	p := served.PartitionOf(log)
 	if p == nil {
 		p = &served.Partition{
-			Log: log, TopicName: log.Topic(), TopicID: log.TopicID(), Index: log.ID(),
+			Log: log, TopicName: log.Topic, TopicID: log.TopicID, Index: log.ID,
 			Serial:   o.serials.Add(1),
-			Reserved: meta.IsInternalTopicName(log.Topic()) || schematopic.IsOwned(o.Config, log.Topic()),
+			Reserved: meta.IsInternalTopicName(log.Topic) || schematopic.IsOwned(o.Config, log.Topic),
 		}
 		log.Context = p
 	}

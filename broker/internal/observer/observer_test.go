@@ -154,7 +154,7 @@ func TestObserverRecreatedTopic(t *testing.T) {
 	if !old.Removed.Load() {
 		t.Error("who parks on the old partition is not told")
 	}
-	if p, _ := tb.Catalog.Partition("a", 0); p == old || p.Log == old.Log || p.Log.TopicID() != [16]byte{2} {
+	if p, _ := tb.Catalog.Partition("a", 0); p == old || p.Log == old.Log || p.Log.TopicID != [16]byte{2} {
 		t.Errorf("%+v", p)
 	}
 	if tb.Catalog.TopicByID(meta.UUID{1}) != nil {
@@ -250,7 +250,7 @@ func TestObserverBringsStraysBack(t *testing.T) {
 	m.put(readyTopic("kept", 1, 1, nil), readyTopic("gone", 2, 2, nil))
 	tb := startHarness(t, m)
 	tb.awaitServed("gone/2 2", "kept/1 1")
-	if _, err := tb.Store.Get("gone", 1).Append(testBatch(t, "x"), logstore.AppendOptions{}); err != nil {
+	if _, err := tb.Store.Get("gone", 1).AppendRecords(testBatch(t, "x"), logstore.AppendOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	withoutGone := func() {
@@ -446,7 +446,7 @@ func TestTopicDefaultsChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		testutil.Await(t, "new defaults of "+name, func() bool {
-			now := p.Log.Config()
+			now := *p.Log.Config()
 			return now.RetentionMs == want[0] && int64(now.MaxMessageBytes) == want[1]
 		})
 	}

@@ -138,7 +138,7 @@ func (s *standalone) deleteLogs(removed []removedTopic) {
 		}
 		for index := range int32(len(t.Partitions)) {
 			// A partition that could not be served may have the directory of another topic id in its place.
-			if log := s.Store.Get(t.Name, index); log != nil && log.TopicID() != t.ID {
+			if log := s.Store.Get(t.Name, index); log != nil && log.TopicID != t.ID {
 				continue
 			}
 			group.Go(func() {

@@ -177,11 +177,11 @@ func (s *standalone) trashedLog(topic string, partition int32) *logstore.Partiti
 func (s *standalone) setAsideDrained() {
 	for key := range s.draining.Range {
 		log := key.(*logstore.Partition)
-		if s.Store.Get(log.Topic(), log.ID()) == log && s.Catalog.TopicByID(log.TopicID()) == nil {
+		if s.Store.Get(log.Topic, log.ID) == log && s.Catalog.TopicByID(log.TopicID) == nil {
 			if log.LastStableOffset() < log.LogEndOffset() {
 				continue
 			}
-			if err := s.Store.SetAside(log.Topic(), log.TopicID(), log.ID()); err != nil {
+			if err := s.Store.SetAside(log.Topic, log.TopicID, log.ID); err != nil {
 				s.warnOfRetry("a partition in the trash cannot be set aside", err)
 				continue
 			}
@@ -194,7 +194,7 @@ func (s *standalone) setAsideDrained() {
 // the last process had not set aside.
 func (s *standalone) resumeTrash() {
 	for _, log := range s.Store.All() {
-		if s.bin.Get(log.TopicID()) != nil {
+		if s.bin.Get(log.TopicID) != nil {
 			s.attach(log).Removed.Store(true)
 			log.ClearConfig()
 			s.draining.Store(log, true)

@@ -14,14 +14,14 @@ import (
 
 // afterFirstList sets aside the data that has no resource, and notes what stays unclaimed.
 func (s *standalone) afterFirstList(ctx context.Context, objects []meta.Object) {
-	inTrash := func(log *logstore.Partition) bool { return s.bin.Get(log.TopicID()) != nil }
-	isServed := func(log *logstore.Partition) bool { return s.Catalog.Topic(log.Topic()) != nil }
+	inTrash := func(log *logstore.Partition) bool { return s.bin.Get(log.TopicID) != nil }
+	isServed := func(log *logstore.Partition) bool { return s.Catalog.Topic(log.Topic) != nil }
 	sizes := map[*logstore.Partition]int64{}
 	for _, log := range s.Store.All() {
 		sizes[log] = log.SizeBytes()
 	}
 	leftover.SetAside(s.Store, s.Resources, objects, s.Logger, func(log *logstore.Partition) bool {
-		return inTrash(log) || meta.IsInternalTopicName(log.Topic()) && !isServed(log)
+		return inTrash(log) || meta.IsInternalTopicName(log.Topic) && !isServed(log)
 	})
 	s.listSetAside(sizes)
 	found := &unclaimedData{
@@ -30,7 +30,7 @@ func (s *standalone) afterFirstList(ctx context.Context, objects []meta.Object) 
 	}
 	for _, log := range s.Store.All() {
 		if !isServed(log) && !inTrash(log) {
-			found.partitions[log.Topic()] = log.ID() + 1 // All is sorted
+			found.partitions[log.Topic] = log.ID + 1 // All is sorted
 		}
 	}
 	s.unclaimed.Store(found)
@@ -49,12 +49,12 @@ func (s *standalone) listSetAside(sizes map[*logstore.Partition]int64) {
 	}
 	topics := map[meta.UUID]topic{}
 	for log, bytes := range sizes {
-		id := meta.UUID(log.TopicID())
-		if id.IsZero() || s.Store.Get(log.Topic(), log.ID()) == log || s.Catalog.TopicByID(id) != nil {
+		id := meta.UUID(log.TopicID)
+		if id.IsZero() || s.Store.Get(log.Topic, log.ID) == log || s.Catalog.TopicByID(id) != nil {
 			continue
 		}
 		t := topics[id]
-		topics[id] = topic{log.Topic(), max(t.partitions, log.ID()+1), t.sizeBytes + bytes}
+		topics[id] = topic{log.Topic, max(t.partitions, log.ID+1), t.sizeBytes + bytes}
 	}
 	for id, t := range topics {
 		entry := trash.NewSetAsideEntry(t.name, id, t.partitions, s.Clock(), t.sizeBytes)

@@ -47,7 +47,7 @@ type Topic struct {
 
 // Mirrors reports whether p, which may be nil, has followed a source or its topic has mirror.state.
 func (t *Topic) Mirrors(p *Partition) bool {
-	return p != nil && !t.Internal && (t.Config.MirrorState != "" || p.Log.Mirror() != nil)
+	return p != nil && !t.Internal && (t.Config.MirrorState != "" || p.Log.Mirror().File != nil)
 }
 
 // Topic returns the topic with this name, or nil.

@@ -174,9 +174,20 @@ func (o *operation) hasMinBytes(blocking bool) (enough, cold bool) {
 
 func readLog(log *logstore.Partition, offset int64, maxBytes int, isolation logstore.Isolation, blocking bool) (logstore.Slice, error) {
 	if blocking {
-		return log.Read(offset, maxBytes, true, isolation)
+		return log.Reader().Read(logstore.ReadRequest{
+			Offset:      offset,
+			MaxBytes:    maxBytes,
+			MinOneBatch: true,
+			Isolation:   isolation,
+		})
 	}
-	return log.ReadNoWait(offset, maxBytes, true, isolation)
+	return log.Reader().Read(logstore.ReadRequest{
+		Offset:      offset,
+		MaxBytes:    maxBytes,
+		MinOneBatch: true,
+		Isolation:   isolation,
+		NoWait:      true,
+	})
 }
 
 // readPlan is where a fetch reads, and about how much.
@@ -286,7 +297,12 @@ func (o *operation) read(p *item, plan readPlan, found *foundBatches, blocking b
 	for {
 		found.batches, found.ends, found.aborted = found.batches[:0], found.ends[:0], found.aborted[:0]
 		if o.config.ReadCommitted {
-			p.slice, found.aborted, err = log.ReadWithAborted(plan.offset, plan.bytes, true, !blocking, found.aborted)
+			p.slice, found.aborted, err = log.Reader().ReadWithAborted(logstore.ReadRequest{
+				Offset:      plan.offset,
+				MaxBytes:    plan.bytes,
+				MinOneBatch: true,
+				NoWait:      !blocking,
+			}, found.aborted)
 		} else {
 			p.slice, err = readLog(log, plan.offset, plan.bytes, logstore.ReadUncommitted, blocking)
 		}
@@ -348,7 +364,7 @@ func (f *foundBatches) walk(log *logstore.Partition, slice *logstore.Slice, plan
 		return cmp.Or(cmp.Compare(a.ProducerID, b.ProducerID), cmp.Compare(a.LastOffset, b.LastOffset))
 	})
 	end := 0
-	err = log.EachHeader(slice, noWait, func(h batch.View) bool {
+	err = log.Reader().EachHeader(slice, noWait, func(h batch.View) bool {
 		b := sharepartition.LogBatch{First: h.BaseOffset(), Last: h.LastOffset()}
 		b.Aborted = h.IsTransactional() && !h.IsControl() && f.isAborted(h.ProducerID(), b.First)
 		if end == 0 && b.First > plan.offset { // compaction has removed the records in between

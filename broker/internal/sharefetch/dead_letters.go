@@ -146,13 +146,18 @@ func (sp *sharePartition) tryDeadLetterBatch(letters []sharepartition.DeadLetter
 // copyBatches returns the batches from an offset on, or nothing if the records are deleted.
 func copyBatches(ctx context.Context, log *logstore.Partition, offset int64) (batches []byte, err error) {
 	err = remotelog.Await(ctx, func() error {
-		slice, err := log.Read(offset, minReadBytes, true, logstore.ReadUncommitted)
+		slice, err := log.Reader().Read(logstore.ReadRequest{
+			Offset:      offset,
+			MaxBytes:    minReadBytes,
+			MinOneBatch: true,
+			Isolation:   logstore.ReadUncommitted,
+		})
 		if err != nil || slice.Len == 0 {
 			return err
 		}
 		defer slice.Release()
 		batches = make([]byte, slice.Len)
-		n, err := log.CopyIntact(&slice, batches)
+		n, err := log.Reader().CopyIntact(&slice, batches)
 		batches = batches[:n]
 		return err
 	})
@@ -259,7 +264,7 @@ func (s *Server) appendDeadLetters(topic meta.UUID, index int32, records []byte,
 		return
 	}
 	p := l.Partition
-	result, err := p.Log.Append(records, logstore.AppendOptions{
+	result, err := p.Log.AppendRecords(records, logstore.AppendOptions{
 		Origin: logstore.OriginClient, LeaderEpoch: p.Log.LeaderEpoch(),
 	})
 	if err != nil {

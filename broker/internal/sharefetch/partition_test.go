@@ -50,7 +50,7 @@ func openSharePartition(t *testing.T) (*sharePartition, *heldStore) {
 	builder.Append(time.Now().UnixMilli(), nil, []byte("v"))
 	records, err := builder.Build(nil)
 	testutil.Must(t, err)
-	_, err = p.Log.Append(records, logstore.AppendOptions{LeaderEpoch: p.Log.LeaderEpoch()})
+	_, err = p.Log.AppendRecords(records, logstore.AppendOptions{LeaderEpoch: p.Log.LeaderEpoch()})
 	testutil.Must(t, err)
 
 	images := &meta.Images{}

@@ -62,7 +62,7 @@ func TestLossThatAStartAcceptsStaysInTheBucket(t *testing.T) {
 			a.settle()
 			a.stop()
 			testutil.Must(t, v.store.Close(t.Context()))
-			testutil.Must(t, damage(filepath.Join(p.Dir(), "t-0")))
+			testutil.Must(t, damage(filepath.Join(p.Dir().Path, "t-0")))
 
 			v.store = openStoreAt(t, v.dirs...)
 			p = v.create("gh")
@@ -89,7 +89,7 @@ func TestRecordsOnBothSidesOfAGapAreRestored(t *testing.T) {
 	a.stop()
 	p := v.create("de")
 	testutil.Must(t, v.store.Close(t.Context()))
-	testutil.Must(t, os.RemoveAll(filepath.Join(p.Dir(), "t-0")))
+	testutil.Must(t, os.RemoveAll(filepath.Join(p.Dir().Path, "t-0")))
 	v.store = openStoreAt(t, v.dirs...)
 	v.create("f")
 	a.settle()
@@ -117,7 +117,7 @@ func TestArchiverBesideALogStore(t *testing.T) {
 	}
 	restores("the first round")
 
-	sizeBytes, config := a.cut().SizeBytes(), p.Config()
+	sizeBytes, config := a.cut().SizeBytes(), *p.Config()
 	config.CleanupCompact, config.CleanupDelete, config.SegmentBytes = true, false, 1600
 	p.SetConfig(config)
 	testutil.Await(t, "the compacted segments are in the bucket", func() bool {
@@ -126,12 +126,12 @@ func TestArchiverBesideALogStore(t *testing.T) {
 	})
 
 	other := v.dirs[0]
-	if strings.HasPrefix(p.Dir(), other) {
+	if strings.HasPrefix(p.Dir().Path, other) {
 		other = v.dirs[1]
 	}
 	uploaded := a.recordBytes(func() {
 		testutil.Must(t, v.store.MoveTo("t", 0, other))
-		testutil.Await(t, "the move", func() bool { restores("a move"); return v.store.Get("t", 0).Dir() == other })
+		testutil.Await(t, "the move", func() bool { restores("a move"); return v.store.Get("t", 0).Dir().Path == other })
 		testutil.Must(t, v.store.SetAside("t", [16]byte{1}, 0))
 		a.settle()
 	})

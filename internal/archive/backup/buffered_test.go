@@ -41,7 +41,7 @@ func TestBackupsBesideAStoreThatCannotWriteItsBuffers(t *testing.T) {
 
 	v := &victim{t: t, dirs: []string{dir}, latest: map[string]int64{}}
 	produce := func(key string) error {
-		appended, err := p.Append(oneBatch(0, []byte(key), nil), logstore.AppendOptions{AwaitsCommit: true})
+		appended, err := p.AppendRecords(oneBatch(0, []byte(key), nil), logstore.AppendOptions{AwaitsCommit: true})
 		if err != nil {
 			return err
 		}

@@ -68,14 +68,14 @@ func TestKeyDeletedDuringAnOutageStaysDeleted(t *testing.T) {
 	a.archiver.options.patience = time.Minute
 	a.settle()
 	v.create("fg")
-	_, err := p.Append(oneBatch(0, []byte("a"), nil), logstore.AppendOptions{})
+	_, err := p.AppendRecords(oneBatch(0, []byte("a"), nil), logstore.AppendOptions{})
 	testutil.Must(t, err)
-	config := p.Config()
+	config := *p.Config()
 	config.CleanupCompact, config.CleanupDelete = true, false
 	config.DeleteRetentionMs, config.MinCleanableDirtyRatio = 0, 0
 	p.SetConfig(config)
 	testutil.Await(t, "the tombstone has expired", func() bool {
-		_, err := p.Append(oneBatch(0, []byte("z"), make([]byte, 600)), logstore.AppendOptions{})
+		_, err := p.AppendRecords(oneBatch(0, []byte("z"), make([]byte, 600)), logstore.AppendOptions{})
 		testutil.Must(t, err)
 		keys, err := lastOffsets(p)
 		testutil.Must(t, err)

@@ -68,7 +68,7 @@ func TestLossThatAStartAcceptsStaysInTheDirectory(t *testing.T) {
 				}
 				has("abcdef")
 				testutil.Must(t, v.store.Close(t.Context()))
-				testutil.Must(t, damage(filepath.Join(p.Dir(), "t-0")))
+				testutil.Must(t, damage(filepath.Join(p.Dir().Path, "t-0")))
 
 				v.store = openStoreAt(t, v.dirs...)
 				v.create("")

@@ -19,7 +19,7 @@ import (
 func (v *victim) giveUpLogDirectory() {
 	t, lost := v.t, v.dirs[1]
 	testutil.Must(t, v.store.MoveTo("t", 0, lost))
-	testutil.Await(t, "the move", func() bool { return v.store.Get("t", 0).Dir() == lost })
+	testutil.Await(t, "the move", func() bool { return v.store.Get("t", 0).Dir().Path == lost })
 	testutil.Must(t, v.store.Close(t.Context()))
 	known := filepath.Join(v.dirs[0], layout.KnownDirsName)
 	content, err := os.ReadFile(known)

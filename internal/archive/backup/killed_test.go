@@ -103,7 +103,12 @@ func lastOffsets(p *logstore.Partition) (map[string]int64, error) {
 		return last, nil
 	}
 	for offset := p.LogStartOffset(); offset < p.LogEndOffset(); {
-		slice, err := p.Read(offset, 1, true, logstore.ReadLogEnd)
+		slice, err := p.Reader().Read(logstore.ReadRequest{
+			Offset:      offset,
+			MaxBytes:    1,
+			MinOneBatch: true,
+			Isolation:   logstore.ReadLogEnd,
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -163,7 +168,7 @@ func (v *victim) create(keys string) *logstore.Partition {
 	p, err := v.store.Ensure("t", [16]byte{1}, 0, config)
 	testutil.Must(v.t, err)
 	for _, key := range strings.Split(keys, "") {
-		appended, err := p.Append(oneBatch(0, []byte(key), make([]byte, 300)), logstore.AppendOptions{LeaderEpoch: p.LeaderEpoch()})
+		appended, err := p.AppendRecords(oneBatch(0, []byte(key), make([]byte, 300)), logstore.AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 		testutil.Must(v.t, err)
 		committed := make(chan error, 1)
 		p.WhenCommitted(&logstore.Waiter{Offset: appended.LastOffset + 1, Done: func(_ *logstore.Waiter, err error) { committed <- err }})
@@ -185,7 +190,7 @@ func TestBackupOfAKilledBroker(t *testing.T) {
 		"compaction": func(v *victim) {
 			p := v.create("abacadaef")
 			v.arm()
-			config := p.Config()
+			config := *p.Config()
 			config.CleanupCompact, config.CleanupDelete, config.SegmentBytes = true, false, 1600 // two groups of two segments
 			p.SetConfig(config)
 			v.awaitPoint("04.log.swap")
@@ -195,7 +200,7 @@ func TestBackupOfAKilledBroker(t *testing.T) {
 			p := v.create("abcde")
 			v.mayLose(5)
 			v.arm()
-			config := p.Config()
+			config := *p.Config()
 			config.RetentionMs = 1
 			p.SetConfig(config)
 			v.awaitPoint(".deleted")
@@ -210,7 +215,7 @@ func TestBackupOfAKilledBroker(t *testing.T) {
 		},
 		"move": func(v *victim) {
 			other := v.dirs[0]
-			if p := v.create("abcde"); strings.HasPrefix(p.Dir(), other) {
+			if p := v.create("abcde"); strings.HasPrefix(p.Dir().Path, other) {
 				other = v.dirs[1]
 			}
 			v.arm()
@@ -218,7 +223,7 @@ func TestBackupOfAKilledBroker(t *testing.T) {
 			v.awaitPoint("-delete")
 		},
 		"setting aside and deletion": func(v *victim) {
-			config := v.create("abcde").Config()
+			config := *v.create("abcde").Config()
 			v.mayLose(5)
 			v.arm()
 			testutil.Must(v.t, v.store.SetAside("t", [16]byte{1}, 0))

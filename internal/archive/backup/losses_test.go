@@ -14,7 +14,7 @@ import (
 
 func TestMissingFirstSegmentStaysInTheBackup(t *testing.T) {
 	v := startVictim(t)
-	first := layout.SegmentFile(filepath.Join(v.create("abcde").Dir(), "t-0"), 0, layout.LogSuffix)
+	first := layout.SegmentFile(filepath.Join(v.create("abcde").Dir().Path, "t-0"), 0, layout.LogSuffix)
 	testutil.Must(t, v.store.Close(t.Context()))
 	o := Options{Dir: testutil.MemoryDir(t), LogDirs: v.dirs}
 	before, err := Take(t.Context(), o)
@@ -43,11 +43,11 @@ func TestRetentionDuringABackupIsNoLoss(t *testing.T) {
 
 	// The first chunk is written after the backup has read the log starts.
 	expire := sync.OnceFunc(func() {
-		config := p.Config()
+		config := *p.Config()
 		config.RetentionMs = 1
 		p.SetConfig(config)
 		testutil.Await(t, "retention removes the first three segments", func() bool {
-			left, err := filepath.Glob(filepath.Join(p.Dir(), "t-0", "0*[024].*"))
+			left, err := filepath.Glob(filepath.Join(p.Dir().Path, "t-0", "0*[024].*"))
 			return err == nil && len(left) == 0
 		})
 	})

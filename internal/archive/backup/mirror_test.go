@@ -54,15 +54,15 @@ func (m *mirrored) follow() {
 	transactional.Append(1, nil, nil)
 	open, err := transactional.Build(nil)
 	testutil.Must(m.t, err)
-	testutil.Must(m.t, m.log.Follow("source", [16]byte{9}, sourceEpoch))
+	testutil.Must(m.t, m.log.Mirrored().Follow("source", [16]byte{9}, sourceEpoch))
 	m.copy(fromSource(oneBatch(0, nil, nil), 0))
 	m.copy(fromSource(open, openAt))
 	m.copy(fromSource(oneBatch(0, nil, nil), copiedEnd-1))
 }
 
 func (m *mirrored) copy(b []byte) {
-	testutil.Must(m.t, m.log.AppendCopied(m.log.LogEndOffset(), b))
-	testutil.Must(m.t, m.log.NoteCaughtUp(1)) // it syncs the log
+	testutil.Must(m.t, m.log.Mirrored().Append(m.log.LogEndOffset(), b))
+	testutil.Must(m.t, m.log.Mirrored().NoteProgress(1, false, nil)) // it syncs the log
 }
 
 // eachRestore checks the restores of a new cut and of a backup in a directory.
@@ -95,19 +95,19 @@ func (m *mirrored) eachRestore(check func(t *testing.T, restored *logstore.Parti
 
 // goesOnFollowing requires a copy in which the source can still commit the open transaction.
 func goesOnFollowing(t *testing.T, p *logstore.Partition) {
-	if !p.Mirror().Following() || p.LastStableOffset() != openAt || p.LogEndOffset() != copiedEnd {
-		t.Fatalf("the log is stable up to %d and ends at %d; %+v", p.LastStableOffset(), p.LogEndOffset(), p.Mirror())
+	if !p.Mirror().File.Following() || p.LastStableOffset() != openAt || p.LogEndOffset() != copiedEnd {
+		t.Fatalf("the log is stable up to %d and ends at %d; %+v", p.LastStableOffset(), p.LogEndOffset(), p.Mirror().File)
 	}
-	if _, err := p.Append(oneBatch(0, nil, nil), logstore.AppendOptions{}); !errors.Is(err, logstore.ErrMirrored) {
+	if _, err := p.AppendRecords(oneBatch(0, nil, nil), logstore.AppendOptions{}); !errors.Is(err, logstore.ErrMirrored) {
 		t.Errorf("an append gets %v", err)
 	}
 	if epoch, end := p.EndOffsetForEpoch(p.LeaderEpoch()); epoch != sourceEpoch || end != copiedEnd {
 		t.Errorf("the last epoch is %d, and ends at %d", epoch, end)
 	}
 	commit := batch.EndTxnMarker(nil, sourceProducer, 0, true, 0, 1)
-	testutil.Must(t, p.AppendCopied(copiedEnd, fromSource(commit, copiedEnd)))
-	testutil.Must(t, p.NoteCaughtUp(2))
-	aborted, err := p.AbortedTransactions(0, copiedEnd+1, nil)
+	testutil.Must(t, p.Mirrored().Append(copiedEnd, fromSource(commit, copiedEnd)))
+	testutil.Must(t, p.Mirrored().NoteProgress(2, false, nil))
+	aborted, err := p.Reader().Aborted(nil, 0, copiedEnd+1, nil)
 	if err != nil || len(aborted) > 0 || p.LastStableOffset() != copiedEnd+1 {
 		t.Errorf("after the commit the log is stable up to %d, with the aborts %v: %v", p.LastStableOffset(), aborted, err)
 	}
@@ -175,16 +175,16 @@ func TestPromotionBetweenCuts(t *testing.T) {
 			}
 			m.settle()
 			m.round()
-			testutil.Must(t, m.log.Promote())
+			testutil.Must(t, m.log.Mirrored().Promote())
 			m.eachRestore(func(t *testing.T, p *logstore.Partition) {
-				if p.Mirror().Phase != checkpoint.MirrorPromoted || p.LastStableOffset() != copiedEnd+1 {
-					t.Fatalf("the log is stable up to %d; %+v", p.LastStableOffset(), p.Mirror())
+				if p.Mirror().File.Phase != checkpoint.MirrorPromoted || p.LastStableOffset() != copiedEnd+1 {
+					t.Fatalf("the log is stable up to %d; %+v", p.LastStableOffset(), p.Mirror().File)
 				}
-				_, err := p.Append(oneBatch(0, nil, nil), logstore.AppendOptions{LeaderEpoch: p.LeaderEpoch()})
+				_, err := p.AppendRecords(oneBatch(0, nil, nil), logstore.AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 				testutil.Must(t, err)
 				// A consumer that has read further at the source goes back to the promotion.
 				epoch, end := p.EndOffsetForEpoch(sourceEpoch)
-				if want := m.log.Mirror().PromotedAt; epoch != sourceEpoch || end != want {
+				if want := m.log.Mirror().File.PromotedAt; epoch != sourceEpoch || end != want {
 					t.Errorf("epoch %d ends at %d, want %d at %d", epoch, end, sourceEpoch, want)
 				}
 			})
@@ -200,7 +200,7 @@ func TestPromotionDuringACutIsRepeated(t *testing.T) {
 	m.round()
 	promoting := &vfs.Faulty{FS: vfs.OS, Before: func(op vfs.Op) error {
 		if filepath.Base(op.Name) == checkpoint.MirrorName {
-			return m.log.Promote()
+			return m.log.Mirrored().Promote()
 		}
 		return nil
 	}}
@@ -209,11 +209,11 @@ func TestPromotionDuringACutIsRepeated(t *testing.T) {
 	m.round()
 
 	p := m.restoreCut()
-	if p.Mirror().Following() || p.ReadOnly() != (p.LogEndOffset() == copiedEnd) {
-		t.Fatalf("the log ends at %d; %+v", p.LogEndOffset(), p.Mirror())
+	if p.Mirror().File.Following() || p.ReadOnly() != (p.LogEndOffset() == copiedEnd) {
+		t.Fatalf("the log ends at %d; %+v", p.LogEndOffset(), p.Mirror().File)
 	}
-	testutil.Must(t, p.Promote())
+	testutil.Must(t, p.Mirrored().Promote())
 	if p.ReadOnly() || p.LastStableOffset() != copiedEnd+1 {
-		t.Errorf("the log is stable up to %d; %+v", p.LastStableOffset(), p.Mirror())
+		t.Errorf("the log is stable up to %d; %+v", p.LastStableOffset(), p.Mirror().File)
 	}
 }

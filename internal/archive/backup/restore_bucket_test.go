@@ -444,7 +444,12 @@ func TestRecordsAfterALossStayServed(t *testing.T) {
 	o := b.options(RestoreOptions{})
 	b.restores(o, b.want)
 	p := openRestored(t, o.LogDirs[0]).Get("t", 0)
-	slice, err := p.Read(5, 1<<20, true, logstore.ReadLogEnd)
+	slice, err := p.Reader().Read(logstore.ReadRequest{
+		Offset:      5,
+		MaxBytes:    1 << 20,
+		MinOneBatch: true,
+		Isolation:   logstore.ReadLogEnd,
+	})
 	testutil.Must(t, err)
 	defer slice.Release()
 	if slice.Len != len(batches(5, 7)) {

@@ -78,15 +78,15 @@ func TestTieredSegmentsStayInTheBucket(t *testing.T) {
 				t.Errorf("downloaded %d bytes, want %d; said %s", s.CopiedBytes, localBytes, o.Progress)
 			}
 			p := openRestored(t, o.LogDirs[0]).Get("t", 0)
-			if p.LogStartOffset() != 0 || p.Tiers().LocalStartOffset != c.localStart || p.LastStableOffset() != c.stable || p.RemoteLost() != nil {
-				t.Errorf("the log starts at %d, is stable up to %d and has %+v, %v", p.LogStartOffset(), p.LastStableOffset(), p.Tiers(), p.RemoteLost())
+			if p.LogStartOffset() != 0 || p.Tier.Tiers().LocalStartOffset != c.localStart || p.LastStableOffset() != c.stable || p.Remote().Lost() != nil {
+				t.Errorf("the log starts at %d, is stable up to %d and has %+v, %v", p.LogStartOffset(), p.LastStableOffset(), p.Tier.Tiers(), p.Remote().Lost())
 			}
-			all, err := p.AbortedTransactions(0, p.LogEndOffset(), nil)
+			all, err := p.Reader().Aborted(nil, 0, p.LogEndOffset(), nil)
 			testutil.Must(t, err)
 			if !slices.EqualFunc(all, c.aborted, func(a index.AbortedTxn, want [2]int64) bool { return [2]int64{a.ProducerID, a.FirstOffset} == want }) {
 				t.Errorf("aborted are %+v", all)
 			}
-			if _, copies, err := remotelog.ReadAll(vfs.OS, p.Dir()+"/t-0"); err != nil || len(copies.Snapshot) == 0 || len(copies.Epochs) == 0 {
+			if _, copies, err := remotelog.ReadAll(vfs.OS, p.Dir().Path+"/t-0"); err != nil || len(copies.Snapshot) == 0 || len(copies.Epochs) == 0 {
 				t.Errorf("kaas-remote has the copies %+v, %v", copies, err)
 			}
 		})

@@ -14,7 +14,6 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore/layout"
-	"kaas/logstore/logconfig"
 	"kaas/obs"
 )
 
@@ -29,12 +28,18 @@ const (
 // Source returns the newest cut that this volume's archiver is known to have committed, or nil.
 type Source func(context.Context) (*bucket.Cut, error)
 
-// Partition is what the poller needs of a *logstore.Partition.
-type Partition interface {
-	Topic() string
-	TopicID() [16]byte
-	ID() int32
-	Config() logconfig.Config
+// Partition is an open partition.
+type Partition struct {
+	Topic   string
+	TopicID [16]byte
+	ID      int32
+	Tier
+}
+
+// Tier is what the poller needs of a partition's tier.Evictor.
+type Tier interface {
+	Enabled() bool
+	CopyDisabled() bool
 	Tiers() remotelog.Tiers
 	SetArchived([]remotelog.Segment)
 	Relocate([]remotelog.Segment) error
@@ -103,8 +108,8 @@ func (p *Poller) Run(ctx context.Context) {
 func (p *Poller) step(ctx context.Context, now time.Time) {
 	logs := map[partitionID]Partition{}
 	for log := range p.Partitions {
-		if log.Config().RemoteStorage || log.RemoteLost() != nil {
-			logs[partitionID{log.TopicID(), log.ID()}] = log
+		if log.Enabled() || log.RemoteLost() != nil {
+			logs[partitionID{log.TopicID, log.ID}] = log
 		}
 	}
 	offers := make(map[Partition]offer, len(logs))
@@ -112,7 +117,7 @@ func (p *Poller) step(ctx context.Context, now time.Time) {
 		for _, archived := range cut.Partitions {
 			// A directory that was set aside has the same id under another name.
 			log := logs[partitionID{archived.TopicID, archived.Index}]
-			if log != nil && archived.Name == layout.PartitionDir(log.Topic(), log.ID()) {
+			if log.Tier != nil && archived.Name == layout.PartitionDir(log.Topic, log.ID) {
 				p.offerGuarded(offers, log, archived, cut.ID.Term)
 			}
 		}
@@ -183,10 +188,10 @@ func (p *Poller) offer(log Partition, archived *bucket.Partition, term bucket.Te
 	if log.RemoteLost() != nil {
 		if err := log.RebuildRemote(archived.Remote(log.Tiers().LocalStartOffset)); err != nil {
 			p.rebuilds.Warn(p.Logger, "cannot rebuild a lost list of remote segments; its offsets get KAFKA_STORAGE_ERROR",
-				"topic", log.Topic(), "partition", log.ID(), "error", err)
+				"topic", log.Topic, "partition", log.ID, "error", err)
 		}
 	}
-	o := offer{archived, !log.Config().RemoteCopyDisable, p.offers[log].relocated}
+	o := offer{archived, !log.CopyDisabled(), p.offers[log].relocated}
 	if p.offers[log] != o {
 		log.SetArchived(sealedFrom(archived, log.Tiers().LocalStartOffset))
 	}
@@ -195,7 +200,7 @@ func (p *Poller) offer(log Partition, archived *bucket.Partition, term bucket.Te
 	}
 	if o.relocated != term {
 		if err := log.Relocate(sealedFrom(archived, 0)); err != nil {
-			p.rebuilds.Warn(p.Logger, "cannot bring the list of remote segments up to date; trying again", "topic", log.Topic(), "partition", log.ID(), "error", err)
+			p.rebuilds.Warn(p.Logger, "cannot bring the list of remote segments up to date; trying again", "topic", log.Topic, "partition", log.ID, "error", err)
 		} else {
 			o.relocated = term
 		}

@@ -27,12 +27,10 @@ type tieredPartition struct {
 	relocateErr error
 }
 
-func (*tieredPartition) Topic() string              { return "t" }
-func (*tieredPartition) TopicID() [16]byte          { return [16]byte{1} }
-func (*tieredPartition) ID() int32                  { return 0 }
-func (*tieredPartition) Tiers() remotelog.Tiers     { return remotelog.Tiers{LocalStartOffset: 10} }
-func (p *tieredPartition) Config() logconfig.Config { return p.config }
-func (p *tieredPartition) RemoteLost() error        { return p.lost }
+func (*tieredPartition) Tiers() remotelog.Tiers { return remotelog.Tiers{LocalStartOffset: 10} }
+func (p *tieredPartition) Enabled() bool        { return p.config.RemoteStorage }
+func (p *tieredPartition) CopyDisabled() bool   { return p.config.RemoteCopyDisable }
+func (p *tieredPartition) RemoteLost() error    { return p.lost }
 
 func (p *tieredPartition) SetArchived(segments []remotelog.Segment) {
 	if segments == nil || !p.config.RemoteCopyDisable {
@@ -67,7 +65,8 @@ func newPolled(t *testing.T) *polled {
 		{Base: 20, End: 30},
 	}}}}
 	p.Poller = Poller{
-		Partitions: slices.Values([]Partition{&p.partition}), Interval: time.Second, Logger: slog.New(slog.NewTextHandler(&p.log, nil)),
+		Partitions: slices.Values([]Partition{{Topic: "t", TopicID: [16]byte{1}, Tier: &p.partition}}),
+		Interval:   time.Second, Logger: slog.New(slog.NewTextHandler(&p.log, nil)),
 		Own: func() (*bucket.Cut, bool) { return nil, false },
 		Follow: func() Source {
 			return func(context.Context) (*bucket.Cut, error) { p.polls++; return p.newest, p.err }

@@ -22,10 +22,10 @@ func TestCopyKeepsItsOpenTransactions(t *testing.T) {
 	testutil.Must(t, err)
 
 	p := f.serve(r.Entry)
-	if !p.Mirror().Following() || p.LastStableOffset() != 1 || p.LogEndOffset() != 3 {
-		t.Errorf("the log is stable up to %d and ends at %d; %+v", p.LastStableOffset(), p.LogEndOffset(), p.Mirror())
+	if !p.Mirror().File.Following() || p.LastStableOffset() != 1 || p.LogEndOffset() != 3 {
+		t.Errorf("the log is stable up to %d and ends at %d; %+v", p.LastStableOffset(), p.LogEndOffset(), p.Mirror().File)
 	}
-	if p.RecordEpoch() != 0 || p.LeaderEpoch() < m.ServingEpoch {
-		t.Errorf("the last copied epoch is %d, and the serving epoch %d", p.RecordEpoch(), p.LeaderEpoch())
+	if p.Mirrored().RecordEpoch() != 0 || p.LeaderEpoch() < m.ServingEpoch {
+		t.Errorf("the last copied epoch is %d, and the serving epoch %d", p.Mirrored().RecordEpoch(), p.LeaderEpoch())
 	}
 }

@@ -230,13 +230,13 @@ func endTransactions(p *logstore.Partition, decided decisions) error {
 	if p.ReadOnly() { // a copy gets its markers from the source, or from its promotion
 		return nil
 	}
-	for _, producer := range p.Producers() {
+	for _, producer := range p.Producers().List() {
 		if producer.TxnFirstOffset < 0 {
 			continue
 		}
-		commit := decided.commits(producer.ID, p.Topic(), p.ID())
+		commit := decided.commits(producer.ID, p.Topic, p.ID)
 		marker := batch.EndTxnMarker(nil, producer.ID, producer.Epoch, commit, max(producer.CoordinatorEpoch, 0), time.Now().UnixMilli())
-		result, err := p.Append(marker, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: p.LeaderEpoch()})
+		result, err := p.AppendRecords(marker, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: p.LeaderEpoch()})
 		if err != nil {
 			return err
 		}

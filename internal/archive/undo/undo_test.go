@@ -161,7 +161,7 @@ func TestOpenTransactionsEndAsTheCutDecided(t *testing.T) {
 
 	p := f.serve(r.Entry)
 	var aborted []int64
-	transactions, err := p.AbortedTransactions(0, 8, nil)
+	transactions, err := p.Reader().Aborted(nil, 0, 8, nil)
 	testutil.Must(t, err)
 	for _, a := range transactions {
 		aborted = append(aborted, a.ProducerID)

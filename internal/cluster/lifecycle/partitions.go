@@ -46,7 +46,7 @@ func (m *Manager) appendMarkers(ctx context.Context, topics []*assignment.Topic)
 		appended := map[assignment.Marker]bool{}
 		for _, log := range m.openLogs(t) {
 			for _, marker := range t.Removal.Markers {
-				if marker.Partition != log.ID() {
+				if marker.Partition != log.ID {
 					continue
 				}
 				if appendErr := m.broker.AppendMarker(wait, log, marker); appendErr != nil {
@@ -86,7 +86,7 @@ func (m *Manager) held(t *assignment.Topic) (indexes []int32) {
 
 func (m *Manager) openLogs(t *assignment.Topic) (logs []*logstore.Partition) {
 	for _, index := range m.held(t) {
-		if log := m.options.Store.Get(t.Name, index); log != nil && log.TopicID() == t.ID {
+		if log := m.options.Store.Get(t.Name, index); log != nil && log.TopicID == t.ID {
 			logs = append(logs, log)
 		}
 	}
@@ -118,9 +118,9 @@ func (m *Manager) destroy(ctx context.Context, state *assignment.State, topics [
 	}
 	// A partition that was being created or adopted may have been opened after its turn.
 	for _, log := range m.options.Store.All() {
-		t := state.Topics[log.TopicID()]
-		if p, _ := state.Partition(log.TopicID(), log.ID()); t != nil && t.Phase == assignment.Deleted && p.Holder == 0 && sameRemoval(m.log.Current().Topics[t.ID], t) {
-			err = errors.Join(err, m.options.Store.Purge(t.Name, t.ID, log.ID()))
+		t := state.Topics[log.TopicID]
+		if p, _ := state.Partition(log.TopicID, log.ID); t != nil && t.Phase == assignment.Deleted && p.Holder == 0 && sameRemoval(m.log.Current().Topics[t.ID], t) {
+			err = errors.Join(err, m.options.Store.Purge(t.Name, t.ID, log.ID))
 		}
 	}
 	return errors.Join(err, m.commit(ctx, edits))
@@ -156,7 +156,7 @@ func (m *Manager) setAside(ctx context.Context, topics []*assignment.Topic) (err
 		case recorded:
 			for _, log := range m.openLogs(t) {
 				if log.LastStableOffset() >= log.LogEndOffset() && inTrash(m.log.Current().Topics[t.ID]) {
-					err = errors.Join(err, m.options.Store.SetAside(t.Name, t.ID, log.ID()))
+					err = errors.Join(err, m.options.Store.SetAside(t.Name, t.ID, log.ID))
 				}
 			}
 		case len(m.held(t)) > 0:

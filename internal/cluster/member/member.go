@@ -211,7 +211,7 @@ func (m *Member) dir(p partition, id assignment.IncarnationID) (string, error) {
 
 // inStore returns the partition's log if its directory is in place here.
 func (m *Member) inStore(p partition) *logstore.Partition {
-	if log := m.Store.Get(p.name, p.index); log != nil && log.TopicID() == p.topic {
+	if log := m.Store.Get(p.name, p.index); log != nil && log.TopicID == p.topic {
 		return log
 	}
 	return nil

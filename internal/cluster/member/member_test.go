@@ -198,7 +198,7 @@ func (b *broker) write(epoch int32, records int64) {
 	b.cluster.t.Helper()
 	b.awaitLeads(epoch, records)
 	for i := range b.Log.Current().Topics[topicID].Partitions {
-		_, err := b.serving(int32(i)).Append(testutil.SampleBatch(), logstore.AppendOptions{LeaderEpoch: epoch})
+		_, err := b.serving(int32(i)).AppendRecords(testutil.SampleBatch(), logstore.AppendOptions{LeaderEpoch: epoch})
 		testutil.Must(b.cluster.t, err)
 	}
 	b.awaitLeads(epoch, records+1)

@@ -75,8 +75,8 @@ func (m *Member) openLog(p partition) (*logstore.Partition, error) {
 		return nil, err
 	}
 	// The store would set the other directory aside, and each topic would displace the other in turn.
-	if other := m.Store.Get(p.name, p.index); other != nil && other.TopicID() != p.topic {
-		if topic := m.Log.Current().Topics[other.TopicID()]; topic != nil && topic.Phase == assignment.Active {
+	if other := m.Store.Get(p.name, p.index); other != nil && other.TopicID != p.topic {
+		if topic := m.Log.Current().Topics[other.TopicID]; topic != nil && topic.Phase == assignment.Active {
 			return nil, fmt.Errorf("the topic with id %s still has this name", topic.ID)
 		}
 	}

@@ -99,11 +99,11 @@ func (m *Member) sizes() sharedvolume.Sizes {
 	m.mu.Unlock()
 	sizes := sharedvolume.Sizes{}
 	for _, log := range logs {
-		id := meta.UUID(log.TopicID())
+		id := meta.UUID(log.TopicID)
 		if sizes[id] == nil {
 			sizes[id] = map[int32]int64{}
 		}
-		sizes[id][log.ID()] = log.SizeBytes()
+		sizes[id][log.ID] = log.SizeBytes()
 	}
 	return sizes
 }

@@ -246,7 +246,7 @@ func (m *migration) recoverState(ctx context.Context, volumes []Volume, home pro
 	b := census{change: c, node: home.nodeID, epochs: map[checkpoint.Key]int32{}, inPlace: map[partitionKey]string{}}
 	m.recreateLost(store)
 	for _, p := range store.All() {
-		b.epochs[checkpoint.Key{Topic: p.Topic(), Partition: p.ID()}] = p.LeaderEpoch()
+		b.epochs[checkpoint.Key{Topic: p.Topic, Partition: p.ID}] = p.LeaderEpoch()
 	}
 	c.NextProducerID, err = store.NextProducerID()
 	if missing := store.Known().Missing(); len(missing) > 0 {

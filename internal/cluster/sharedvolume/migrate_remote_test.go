@@ -28,8 +28,8 @@ func TestMigrationsCarryRemoteSegments(t *testing.T) {
 		store := openStore(t, dirs, oldNode)
 		for name, id := range topics {
 			p, err := store.Ensure(name, id, 0, logconfig.Default())
-			if testutil.Must(t, err); p.LogStartOffset() != 5 || p.LogEndOffset() != 20 || p.Tiers().RemoteSegments != 1 {
-				t.Errorf("%s has [%d, %d) and %+v", name, p.LogStartOffset(), p.LogEndOffset(), p.Tiers())
+			if testutil.Must(t, err); p.LogStartOffset() != 5 || p.LogEndOffset() != 20 || p.Tier.Tiers().RemoteSegments != 1 {
+				t.Errorf("%s has [%d, %d) and %+v", name, p.LogStartOffset(), p.LogEndOffset(), p.Tier.Tiers())
 			}
 		}
 		testutil.Must(t, errors.Join(store.SetAside("stray", strayID, 0), store.Close(t.Context())))

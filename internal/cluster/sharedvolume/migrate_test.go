@@ -67,7 +67,7 @@ func writePlain(t *testing.T, dirs []string) int64 {
 	}{{"orders", ordersID, 0, 0}, {"orders", ordersID, 1, 4}, {"stray", strayID, 0, 2}, {longName, trashedID, 0, 0}} {
 		partition, err := store.Ensure(p.topic, p.id, p.index, logconfig.Default())
 		testutil.Must(t, err)
-		_, err = partition.Append(testutil.SampleBatch(), logstore.AppendOptions{LeaderEpoch: p.epoch})
+		_, err = partition.AppendRecords(testutil.SampleBatch(), logstore.AppendOptions{LeaderEpoch: p.epoch})
 		testutil.Must(t, err)
 	}
 	id, err := store.NextProducerID()
@@ -85,7 +85,7 @@ func endOffsets(t *testing.T, dirs []string, node int32) map[string]int64 {
 	t.Helper()
 	store, ends := openStore(t, dirs, node), map[string]int64{}
 	for _, p := range store.All() {
-		ends[layout.PartitionDir(p.Topic(), p.ID())] = p.LogEndOffset()
+		ends[layout.PartitionDir(p.Topic, p.ID)] = p.LogEndOffset()
 	}
 	testutil.Must(t, store.Close(t.Context()))
 	return ends

@@ -201,7 +201,7 @@ func (c *Copier) refresh() []*partition {
 		return nil
 	}
 	return slices.SortedFunc(maps.Values(c.matchLogs()), func(a, b *partition) int {
-		return cmp.Or(cmp.Compare(a.log.Topic(), b.log.Topic()), cmp.Compare(a.log.ID(), b.log.ID()))
+		return cmp.Or(cmp.Compare(a.log.Topic, b.log.Topic), cmp.Compare(a.log.ID, b.log.ID))
 	})
 }
 

@@ -67,8 +67,8 @@ func (w *watcher) fetcherFor(r route, node int32, address string) fetcherID {
 	if !w.divided[node] || address == "" {
 		return fetcherID{node: node}
 	}
-	first := crc32c.Sum([]byte(r.log.Topic()))
-	number := int((first + uint32(r.log.ID())) % distantFetchers)
+	first := crc32c.Sum([]byte(r.log.Topic))
+	number := int((first + uint32(r.log.ID)) % distantFetchers)
 	if number == 0 {
 		return fetcherID{node: node}
 	}

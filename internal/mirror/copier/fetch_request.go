@@ -40,11 +40,11 @@ func (at *position) wish(limitBytes int32) wish {
 }
 
 func (r *fetchRequest) add(at *position, w wish) {
-	if n := len(r.Topics); n == 0 || r.Topics[n-1].Topic != at.log.Topic() {
-		r.Topics = append(r.Topics, kmsg.FetchRequestTopic{Topic: at.log.Topic(), TopicID: at.topicID})
+	if n := len(r.Topics); n == 0 || r.Topics[n-1].Topic != at.log.Topic {
+		r.Topics = append(r.Topics, kmsg.FetchRequestTopic{Topic: at.log.Topic, TopicID: at.topicID})
 	}
 	asked := kmsg.NewFetchRequestTopicPartition()
-	asked.Partition, asked.CurrentLeaderEpoch = at.log.ID(), w.leaderEpoch
+	asked.Partition, asked.CurrentLeaderEpoch = at.log.ID, w.leaderEpoch
 	asked.FetchOffset, asked.LastFetchedEpoch, asked.PartitionMaxBytes = w.offset, w.lastEpoch, w.sizeBytes
 	topic := &r.Topics[len(r.Topics)-1]
 	topic.Partitions = append(topic.Partitions, asked)
@@ -71,7 +71,7 @@ func match(positions []*position, response *kmsg.FetchResponse) (sizeBytes int) 
 		}
 	}
 	for _, at := range positions {
-		at.got = parts[keyOf(at.log.Topic(), at.topicID, at.log.ID())]
+		at.got = parts[keyOf(at.log.Topic, at.topicID, at.log.ID)]
 	}
 	return sizeBytes
 }

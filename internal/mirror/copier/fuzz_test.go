@@ -58,8 +58,8 @@ func copyOfOneRecord(t *testing.T) route {
 	id := [16]byte{1}
 	log, err := store.Ensure("t", id, 0, settings)
 	testutil.Must(t, err)
-	testutil.Must(t, log.Follow("source", id, 0))
-	testutil.Must(t, log.AppendCopied(0, batchAtOffset(0, testutil.SampleBatch())))
+	testutil.Must(t, log.Mirrored().Follow("source", id, 0))
+	testutil.Must(t, log.Mirrored().Append(0, batchAtOffset(0, testutil.SampleBatch())))
 	return route{partition: newPartition(log, obs.Discard()), topicID: id}
 }
 

@@ -78,7 +78,7 @@ func (c *Copier) withBatchHeaders(others localRequests) localRequests {
 func (c *Copier) readBatchHeaders(request *kmsg.FetchRequest) *kmsg.FetchResponse {
 	logs := map[topicPartition]*logstore.Partition{}
 	for _, l := range c.o.Logs() {
-		logs[topicPartition{l.Log.Topic(), l.Log.ID()}] = l.Log
+		logs[topicPartition{l.Log.Topic, l.Log.ID}] = l.Log
 	}
 	response := request.ResponseKind().(*kmsg.FetchResponse)
 	for _, topic := range request.Topics {

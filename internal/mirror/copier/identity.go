@@ -23,7 +23,7 @@ const unwatchedTime = 5 * time.Second
 var noTopicID = checkpoint.UUIDString([16]byte{})
 
 func (p *partition) lacksTopicID() bool {
-	m := p.log.Mirror()
+	m := p.log.Mirror().File
 	return m != nil && m.SourceTopicID == noTopicID
 }
 
@@ -117,7 +117,7 @@ func (at *position) checkIdentity() trouble {
 	}
 	at.update(func(k *progress) { k.topicWasGone = false })
 	if at.topicID != [16]byte{} {
-		if err := at.log.AdoptSourceTopicID(at.topicID); err != nil {
+		if err := at.log.Mirrored().AdoptSourceTopicID(at.topicID); err != nil {
 			return waiting("%v", err)
 		}
 	}

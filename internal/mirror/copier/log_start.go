@@ -36,7 +36,7 @@ func (f *fetcher) findLogStarts(ctx context.Context, positions []*position, on c
 	var outside []string
 	for _, at := range positions {
 		if at.hasError(kerr.OffsetOutOfRange) {
-			asked, outside = append(asked, at), append(outside, at.log.Topic())
+			asked, outside = append(asked, at), append(outside, at.log.Topic)
 		} else if at.succeeded() && at.last == nil && !f.knowsStart(at, on) {
 			asked = append(asked, at)
 		}
@@ -86,7 +86,7 @@ func (at *position) acceptStart() error {
 	if at.start == nil {
 		return nil
 	}
-	start, lost, keptAt := at.start.offset, at.start.lost, at.log.Mirror().KeptAt
+	start, lost, keptAt := at.start.offset, at.start.lost, at.log.Mirror().File.KeptAt
 	if start == keptAt { // the source may have lost its note, or been downgraded
 		lost.Ranges = append(slices.Clone(lost.Ranges), checkpoint.LostRange{To: start})
 	}
@@ -108,7 +108,7 @@ func (at *position) acceptStart() error {
 	if deletedTo < start {
 		keptAt = start
 	}
-	if err := at.log.NoteKept(keptAt); err != nil {
+	if err := at.log.Mirrored().NoteKept(keptAt); err != nil {
 		return err
 	}
 	at.update(func(k *progress) {
@@ -141,7 +141,7 @@ func (at *position) noteLostBeforeCopied() error {
 	}
 	at.logger.Warn("the source has lost records before they were copied; going on behind them",
 		"offsets", count, "from", from, "to", to)
-	return at.log.NoteSkipped(count)
+	return at.log.Mirrored().NoteSkipped(count)
 }
 
 // recordSpan narrows the offsets [from, to) by the fillers and markers at both ends. Offsets that
@@ -171,7 +171,7 @@ func recordSpan(log *logstore.Partition, from, to int64) (first, end int64, err 
 // firstRecord returns the first offset in [from, to) that may have more than a filler or a marker,
 // or else to.
 func firstRecord(log *logstore.Partition, from, to int64) (int64, error) {
-	if from < to && log.IsRemote(from) {
+	if from < to && log.Reader().IsRemote(from) {
 		return from, nil
 	}
 	for from < to {
@@ -189,12 +189,17 @@ func firstRecord(log *logstore.Partition, from, to int64) (int64, error) {
 
 // headerAt returns the header of the first batch that ends at or behind the offset, or nil.
 func headerAt(log *logstore.Partition, offset int64) (found batch.View, err error) {
-	s, err := log.Read(offset, batch.HeaderBytes, true, logstore.ReadLogEnd)
+	s, err := log.Reader().Read(logstore.ReadRequest{
+		Offset:      offset,
+		MaxBytes:    batch.HeaderBytes,
+		MinOneBatch: true,
+		Isolation:   logstore.ReadLogEnd,
+	})
 	if err != nil || s.Len == 0 {
 		return nil, err
 	}
 	defer s.Release()
-	err = log.EachHeader(&s, false, func(header batch.View) bool {
+	err = log.Reader().EachHeader(&s, false, func(header batch.View) bool {
 		if header.LastOffset() >= offset {
 			found = slices.Clone(header[:batch.HeaderBytes])
 		}
@@ -221,7 +226,7 @@ func (at *position) outOfRange() trouble {
 		return stopped("%s. Until then nothing more is copied, because the offsets %d to %d are in "+
 			"neither cluster", k.kept, at.end, start-1)
 	}
-	if err := at.log.SkipTo(start); err != nil {
+	if err := at.log.Mirrored().SkipTo(start); err != nil {
 		return waiting("%v", err)
 	}
 	if at.end > 0 {

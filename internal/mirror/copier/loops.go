@@ -76,7 +76,7 @@ func (c *Copier) recordedSource() []report.Site {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for log := range c.partitions {
-		if m := log.Mirror(); m != nil && m.SourceCluster != "" {
+		if m := log.Mirror().File; m != nil && m.SourceCluster != "" {
 			return []report.Site{{Cluster: m.SourceCluster}}
 		}
 	}

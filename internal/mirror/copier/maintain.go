@@ -41,14 +41,14 @@ func (c *Copier) maintain(ctx context.Context) {
 func (p *partition) countOpenTransactions() {
 	count := 0
 	if p.log.ReadOnly() && p.log.LastStableOffset() < p.log.HighWatermark() {
-		count = len(p.log.OpenTransactions())
+		count = len(p.log.Producers().OpenTransactions())
 	}
 	p.update(func(k *progress) { k.openTransactions = count })
 }
 
 // dueTask returns what has to be done with a partition's log, or nil.
 func (c *Copier) dueTask(p *partition) func() error {
-	m := p.log.Mirror()
+	m := p.log.Mirror().File
 	switch {
 	case m == nil || m.Phase == checkpoint.MirrorPromoted:
 		return nil
@@ -94,11 +94,11 @@ func (p *partition) stopDamaged() error {
 
 // deletedTo is the offset below which the source has deleted its records on purpose.
 func (p *partition) deletedTo() int64 {
-	return max(p.progress().deletedTo, p.log.Mirror().SkippedTo)
+	return max(p.progress().deletedTo, p.log.Mirror().File.SkippedTo)
 }
 
 func (p *partition) startIsBehind() bool {
-	m := p.log.Mirror()
+	m := p.log.Mirror().File
 	return m.Following() && m.Stopped == "" &&
 		min(p.deletedTo(), p.log.HighWatermark()) > p.log.LogStartOffset()
 }
@@ -107,7 +107,7 @@ func (p *partition) followStart() error {
 	if !p.startIsBehind() {
 		return nil
 	}
-	return p.log.FollowLogStart(p.deletedTo())
+	return p.log.Mirrored().FollowStart(p.deletedTo())
 }
 
 func (c *Copier) promote(p *partition) error {
@@ -115,15 +115,15 @@ func (c *Copier) promote(p *partition) error {
 		return err
 	}
 	defer c.o.EpochsRaised() // a promotion that fails may have raised it too
-	promote := p.log.ForcePromotion
+	promote := p.log.Mirrored().ForcePromotion
 	if p.planned.Load() {
-		promote = p.log.Promote
+		promote = p.log.Mirrored().Promote
 	}
 	if err := promote(); err != nil {
 		return err
 	}
 	signal(c.wakeWatcher) // it finds what the source has beyond the promotion
-	m := p.log.Mirror()
+	m := p.log.Mirror().File
 	p.logger.Info("mirrored partition promoted", "offset", m.PromotedAt, "abortedTransactions", len(m.Aborted))
 	return nil
 }

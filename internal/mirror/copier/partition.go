@@ -97,7 +97,7 @@ type progress struct {
 func newPartition(log *logstore.Partition, logger *slog.Logger) *partition {
 	return &partition{
 		log:    log,
-		logger: logger.With("topic", log.Topic(), "partition", log.ID()),
+		logger: logger.With("topic", log.Topic, "partition", log.ID),
 		since:  time.Now(),
 		known:  progress{sourceEnd: -1, checkedOn: -1, tombstones: newTombstoneRetention(log)},
 	}
@@ -117,7 +117,7 @@ func (p *partition) update(change func(*progress)) {
 
 // copying reports whether batches may be appended.
 func (p *partition) copying() bool {
-	m := p.log.Mirror()
+	m := p.log.Mirror().File
 	return m.Following() && m.Stopped == "" && !p.promote.Load() && !p.gone.Load() && p.halted.Load() == nil
 }
 
@@ -153,7 +153,7 @@ func (p *partition) logChange(before, now trouble) {
 func (p *partition) stopForGood(format string, values ...any) trouble {
 	t := stopped("%s; %s. Deleting it destroys the records that the source no longer has",
 		fmt.Sprintf(format, values...), checkpoint.StoppedCopyAdvice)
-	if err := p.log.StopFollowing(t.reason); err != nil {
+	if err := p.log.Mirrored().StopFollowing(t.reason); err != nil {
 		p.logger.Error("cannot record that mirroring has stopped; retrying", "error", err)
 	}
 	return t
@@ -186,10 +186,10 @@ func later(a, b time.Time) time.Time {
 }
 
 func (p *partition) status(now time.Time, hasSource bool) report.Partition {
-	m, k := p.log.Mirror(), p.progress()
+	m, k := p.log.Mirror().File, p.progress()
 	t := p.state(m, &k, hasSource)
 	s := report.Partition{
-		Topic: p.log.Topic(), Index: p.log.ID(), State: t.state, Reason: t.reason,
+		Topic: p.log.Topic, Index: p.log.ID, State: t.state, Reason: t.reason,
 		End: p.log.HighWatermark(), SourceEnd: k.sourceEnd, ContactAgeMs: ageMs(now, k.contact),
 	}
 	if t.state != report.Promoted {

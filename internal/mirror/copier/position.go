@@ -60,12 +60,12 @@ func (at *position) succeeded() bool {
 
 func newPosition(r route, index int, sent time.Time, on connection) *position {
 	at := &position{route: r, index: index, sent: sent, end: r.log.LogEndOffset(), lastEpoch: -1}
-	at.offset = max(at.end, r.log.Mirror().SkippedTo)
-	if at.end <= max(r.log.LogStartOffset(), r.log.Mirror().SkippedTo, r.progress().sourceStart) {
+	at.offset = max(at.end, r.log.Mirror().File.SkippedTo)
+	if at.end <= max(r.log.LogStartOffset(), r.log.Mirror().File.SkippedTo, r.progress().sourceStart) {
 		at.unchecked = true
 		return at
 	}
-	at.lastEpoch = r.log.RecordEpoch()
+	at.lastEpoch = r.log.Mirrored().RecordEpoch()
 	if r.progress().checkedOn == on {
 		return at
 	}
@@ -167,7 +167,7 @@ func wasCompacted(v batch.View) bool {
 func lacksRecords(v batch.View) bool { return v.RecordCount() <= v.LastOffsetDelta() }
 
 func (at *position) appendBatches() trouble {
-	contain.Point("mirror.copy", at.log.Topic())
+	contain.Point("mirror.copy", at.log.Topic)
 	got := at.got
 	if t := at.checkIdentity(); t != (trouble{}) {
 		return t
@@ -178,16 +178,16 @@ func (at *position) appendBatches() trouble {
 	if err := at.acceptStart(); err != nil {
 		return waiting("%v", err)
 	}
-	err := at.log.AppendCopied(at.end, got.RecordBatches)
+	err := at.log.Mirrored().Append(at.end, got.RecordBatches)
 	if err == nil && len(got.RecordBatches) == 0 && got.HighWatermark == at.offset {
-		err = at.log.FillSkipped()
+		err = at.log.Mirrored().FillSkipped()
 	}
 	if err == nil {
 		err = at.noteLostBeforeCopied()
 	}
 	// Before fetched, on which a planned promotion waits.
 	if start := at.progress().start; err == nil && start != nil {
-		err = at.log.AdoptGap(start.gaps)
+		err = at.log.Mirrored().AdoptGap(start.gaps)
 	}
 	switch {
 	case errors.Is(err, logstore.ErrCopyOverlaps):

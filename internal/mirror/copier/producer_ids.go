@@ -41,11 +41,11 @@ func (w *watcher) checkProducerIDs(ctx context.Context, partitions []*partition)
 }
 
 func (w *watcher) hasMirrored(partitions []*partition) bool {
-	follows := func(p *partition) bool { return p.log.Mirror() != nil }
+	follows := func(p *partition) bool { return p.log.Mirror().File != nil }
 	// The key alone may be from a manifest. It counts only where this broker has no log to look at.
 	led := map[string]bool{}
 	for _, p := range partitions {
-		led[p.log.Topic()] = led[p.log.Topic()] || p.log.ID() == 0
+		led[p.log.Topic] = led[p.log.Topic] || p.log.ID == 0
 	}
 	promoted := func(t *meta.Topic) bool {
 		return !led[t.Name] && t.Config[config.MirrorStateKey] == config.MirrorPromoted
@@ -56,13 +56,13 @@ func (w *watcher) hasMirrored(partitions []*partition) bool {
 // findLowProducerID names one user of a low id, or returns "".
 func (w *watcher) findLowProducerID(ctx context.Context) (string, error) {
 	for _, log := range w.o.AllLogs() {
-		producers, err := log.TryProducers()
+		producers, err := log.Producers().TryList()
 		if err != nil {
 			return "", err
 		}
 		for _, p := range producers {
-			if p.ID < lowProducerIDs && log.Mirror() == nil {
-				return fmt.Sprintf("%s-%d knows the low producer id %d", log.Topic(), log.ID(), p.ID), nil
+			if p.ID < lowProducerIDs && log.Mirror().File == nil {
+				return fmt.Sprintf("%s-%d knows the low producer id %d", log.Topic, log.ID, p.ID), nil
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func (c *Copier) judgePromoted(partitions []*partition, source sourceMetadata) {
 // whyUnrelated returns "" if the source has no such partition, and report.NotCompared if it has the
 // one that was copied.
 func whyUnrelated(p *partition, source sourceMetadata) string {
-	m, topic := p.log.Mirror(), source.topics[p.log.Topic()]
+	m, topic := p.log.Mirror().File, source.topics[p.log.Topic]
 	theirs, exists := source.partitions[p.key()]
 	switch id := checkpoint.UUIDString(theirs.topicID); {
 	case topic == nil || topic.ErrorCode == kerr.UnknownTopicOrPartition.Code:
@@ -58,9 +58,9 @@ func whyUnrelated(p *partition, source sourceMetadata) string {
 // promotion.
 func whyInDoubt(p *partition) string {
 	switch {
-	case p.log.Mirror() != nil:
+	case p.log.Mirror().File != nil:
 		return report.NotCompared
-	case p.log.ID() == 0:
+	case p.log.ID == 0:
 		return neverCopied
 	}
 	return ""
@@ -68,10 +68,10 @@ func whyInDoubt(p *partition) string {
 
 // promotedReason returns the Reason of a promoted partition.
 func (c *Copier) promotedReason(p *partition) string {
-	if c.first == nil || !c.selects(p.log.Topic()) {
+	if c.first == nil || !c.selects(p.log.Topic) {
 		return ""
 	}
-	if c.loops(p.log.Topic()) {
+	if c.loops(p.log.Topic) {
 		return loopProblem
 	}
 	reason := whyInDoubt(p)

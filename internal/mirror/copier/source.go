@@ -256,7 +256,7 @@ type topicPartition struct {
 	index int32
 }
 
-func (p *partition) key() topicPartition { return topicPartition{p.log.Topic(), p.log.ID()} }
+func (p *partition) key() topicPartition { return topicPartition{p.log.Topic, p.log.ID} }
 
 // listedOffset has lost and gaps only with the earliest offset of a source that is kaas.
 type listedOffset struct {
@@ -275,14 +275,14 @@ func (s *source) listOffsets(ctx context.Context, node int32, routes []route, ti
 	}
 	topics := map[string]int{}
 	for _, r := range routes {
-		i, listed := topics[r.log.Topic()]
+		i, listed := topics[r.log.Topic]
 		if !listed {
 			i = len(request.Topics)
-			topics[r.log.Topic()] = i
-			request.Topics = append(request.Topics, kmsg.ListOffsetsRequestTopic{Topic: r.log.Topic()})
+			topics[r.log.Topic] = i
+			request.Topics = append(request.Topics, kmsg.ListOffsetsRequestTopic{Topic: r.log.Topic})
 		}
 		asked := kmsg.NewListOffsetsRequestTopicPartition()
-		asked.Partition, asked.CurrentLeaderEpoch, asked.Timestamp = r.log.ID(), r.leaderEpoch, timestamp
+		asked.Partition, asked.CurrentLeaderEpoch, asked.Timestamp = r.log.ID, r.leaderEpoch, timestamp
 		if timestamp == timestampEarliest {
 			asked.UnknownTags.Set(offsetgap.Tag, nil)
 		}

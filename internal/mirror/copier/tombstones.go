@@ -61,7 +61,7 @@ func recordedRetentionMs(m *checkpoint.Mirror) int64 {
 
 func newTombstoneRetention(log *logstore.Partition) tombstoneRetention {
 	configuredMs := configuredRetentionMs(log)
-	return tombstoneRetention{min(configuredMs, recordedRetentionMs(log.Mirror())), configuredMs, time.Now()}
+	return tombstoneRetention{min(configuredMs, recordedRetentionMs(log.Mirror().File)), configuredMs, time.Now()}
 }
 
 // seeRetention takes a retention that is in force now into account, and returns the new state.
@@ -100,7 +100,7 @@ func (p *partition) dueNote(m *checkpoint.Mirror) func() error {
 		k.tombstones.shortestMs == recordedRetentionMs(m) {
 		return nil
 	}
-	return func() error { return p.log.NoteProgress(caughtUpMs, complete, retentionMs) }
+	return func() error { return p.log.Mirrored().NoteProgress(caughtUpMs, complete, retentionMs) }
 }
 
 // compaction is what a response shows of the source's cleaner.
@@ -114,7 +114,7 @@ type compaction struct {
 }
 
 func (at *position) hasNoRecords() bool {
-	return at.end <= max(at.log.LogStartOffset(), at.log.Mirror().SkippedTo)
+	return at.end <= max(at.log.LogStartOffset(), at.log.Mirror().File.SkippedTo)
 }
 
 func (at *position) findCompaction() (c compaction) {
@@ -151,7 +151,7 @@ func (f *fetcher) findCompactions(ctx context.Context, positions []*position) {
 		}
 		at.compaction = at.findCompaction()
 		if at.compaction.missing {
-			topics[at.log.Topic()] = append(topics[at.log.Topic()], at)
+			topics[at.log.Topic] = append(topics[at.log.Topic], at)
 			at.doubt = waiting("the source does not tell the topic's cleanup.policy and delete.retention.ms")
 		}
 	}
@@ -198,7 +198,7 @@ func (at *position) checkTombstones() trouble {
 		at.update(func(k *progress) { k.caughtUp = at.sent })
 		return trouble{}
 	}
-	c, m := at.compaction, at.log.Mirror()
+	c, m := at.compaction, at.log.Mirror().File
 	if !c.missing {
 		return trouble{}
 	}

@@ -189,15 +189,15 @@ func (w *watcher) round(ctx context.Context) (problem string) {
 		leader, t := w.locate(p, described)
 		r := route{p, leader.topicID, leader.LeaderEpoch}
 		if !p.log.ReadOnly() {
-			if t == (trouble{}) && p.log.Mirror() != nil {
+			if t == (trouble{}) && p.log.Mirror().File != nil {
 				promoted[leader.Leader] = append(promoted[leader.Leader], r)
 			}
 			continue
 		}
-		if t == (trouble{}) && p.log.Mirror() == nil && refusal != "" {
+		if t == (trouble{}) && p.log.Mirror().File == nil && refusal != "" {
 			t = waiting("this broker does not begin to mirror")
 		}
-		if m := p.log.Mirror(); t != (trouble{}) || m != nil && m.Stopped != "" {
+		if m := p.log.Mirror().File; t != (trouble{}) || m != nil && m.Stopped != "" {
 			p.setRouting(t)
 			continue
 		}
@@ -213,12 +213,12 @@ func (w *watcher) round(ctx context.Context) (problem string) {
 // locate finds a partition at the source, and checks that it is the one that was copied so far.
 // Nothing that it finds is final: a wrong address is corrected, and metadata can be stale.
 func (w *watcher) locate(p *partition, source sourceMetadata) (sourcePartition, trouble) {
-	m := p.log.Mirror()
-	topic := source.topics[p.log.Topic()]
+	m := p.log.Mirror().File
+	topic := source.topics[p.log.Topic]
 	found, exists := source.partitions[p.key()]
 	var t trouble
 	switch {
-	case !w.selects(p.log.Topic()):
+	case !w.selects(p.log.Topic):
 		// Otherwise, whoever may create a topic here could read any of the source's.
 		t = stopped("the topic does not match mirror.topics, or matches mirror.topics.exclude; " +
 			"change that, delete the topic, or promote it")
@@ -244,13 +244,13 @@ func (w *watcher) locate(p *partition, source sourceMetadata) (sourcePartition, 
 			len(topic.Partitions), checkpoint.StoppedCopyAdvice)
 	case found.Leader < 0:
 		t = waiting("the partition has no leader at the source")
-	case m.Following() && found.LeaderEpoch >= 0 && found.LeaderEpoch < p.log.RecordEpoch():
+	case m.Following() && found.LeaderEpoch >= 0 && found.LeaderEpoch < p.log.Mirrored().RecordEpoch():
 		// A deposed leader would look like a truncated source, so it is not asked.
 		t = waiting("the source names a leader of epoch %d, but epoch %d was copied; if this lasts, "+
-			"the source was set back: %s", found.LeaderEpoch, p.log.RecordEpoch(), checkpoint.StoppedCopyAdvice)
+			"the source was set back: %s", found.LeaderEpoch, p.log.Mirrored().RecordEpoch(), checkpoint.StoppedCopyAdvice)
 		if p.lacksTopicID() {
 			t = stopped("the source's topic was created again or set back: its leader epoch is %d, and "+
-				"epoch %d was copied; %s", found.LeaderEpoch, p.log.RecordEpoch(), checkpoint.StoppedCopyAdvice)
+				"epoch %d was copied; %s", found.LeaderEpoch, p.log.Mirrored().RecordEpoch(), checkpoint.StoppedCopyAdvice)
 		}
 	}
 	return found, t
@@ -259,16 +259,16 @@ func (w *watcher) locate(p *partition, source sourceMetadata) (sourcePartition, 
 // prepare lets a new partition follow the source, and keeps the serving epoch above the source's.
 func (w *watcher) prepare(r route, cluster string) trouble {
 	defer r.haltOnPanic()
-	if m := r.log.Mirror(); m != nil && r.leaderEpoch < m.ServingEpoch || r.promote.Load() {
+	if m := r.log.Mirror().File; m != nil && r.leaderEpoch < m.ServingEpoch || r.promote.Load() {
 		return trouble{}
 	}
 	r.work.Lock()
 	defer r.work.Unlock()
 	var err error
-	if r.log.Mirror() == nil {
-		err = r.log.Follow(cluster, r.topicID, r.leaderEpoch)
+	if r.log.Mirror().File == nil {
+		err = r.log.Mirrored().Follow(cluster, r.topicID, r.leaderEpoch)
 	} else {
-		err = r.log.KeepEpochAbove(r.leaderEpoch)
+		err = r.log.Mirrored().KeepEpochAbove(r.leaderEpoch)
 	}
 	if !errors.Is(err, logstore.ErrHasRecords) {
 		w.o.EpochsRaised()

@@ -18,7 +18,7 @@ func (w *watcher) describe(ctx context.Context, partitions []*partition) (source
 	}
 	due, kept := []string{}, map[string]bool{}
 	for _, p := range partitions {
-		name := p.log.Topic()
+		name := p.log.Topic
 		if !w.selects(name) {
 			continue
 		}
@@ -43,6 +43,6 @@ func (w *watcher) describe(ctx context.Context, partitions []*partition) (source
 
 func (p *partition) needsMetadata() bool {
 	k := p.progress()
-	return p.log.Mirror() == nil && p.log.ReadOnly() ||
+	return p.log.Mirror().File == nil && p.log.ReadOnly() ||
 		p.copying() && (k.routing != trouble{} || k.fetching != trouble{})
 }

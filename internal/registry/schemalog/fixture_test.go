@@ -273,7 +273,7 @@ func (d *disk) batches() (all []batch.View) {
 // add appends batches, as a takeover or a restore does.
 func (d *disk) add(batches ...batch.View) *disk {
 	for _, view := range batches {
-		_, err := d.log.Append(bytes.Clone(view), logstore.AppendOptions{Origin: logstore.OriginCoordinator})
+		_, err := d.log.AppendRecords(bytes.Clone(view), logstore.AppendOptions{Origin: logstore.OriginCoordinator})
 		testutil.Must(d.t, err)
 	}
 	testutil.Await(d.t, "the batches are committed", func() bool { return d.log.HighWatermark() == d.log.LogEndOffset() })

@@ -256,7 +256,7 @@ func TestMirroredCopyIsReadOnlyUntilItsPromotion(t *testing.T) {
 	copyOne := func(name string, id int32) {
 		view := written(t, name, id)
 		view.SetBaseOffset(d.log.LogEndOffset())
-		testutil.Must(t, d.log.AppendCopied(d.log.LogEndOffset(), view))
+		testutil.Must(t, d.log.Mirrored().Append(d.log.LogEndOffset(), view))
 		d.add()
 	}
 	incomplete := func() {
@@ -266,7 +266,7 @@ func TestMirroredCopyIsReadOnlyUntilItsPromotion(t *testing.T) {
 		}
 	}
 	incomplete()
-	testutil.Must(t, d.log.Follow("source", otherID, 0))
+	testutil.Must(t, d.log.Mirrored().Follow("source", otherID, 0))
 	d.log.NoteSourceEnd(2)
 	copyOne("a", 1)
 	incomplete()
@@ -284,6 +284,6 @@ func TestMirroredCopyIsReadOnlyUntilItsPromotion(t *testing.T) {
 		}
 	}
 
-	testutil.Must(t, d.log.Promote())
+	testutil.Must(t, d.log.Mirrored().Promote())
 	follower.register("d", 3+limits.RegistrySkippedIDs+1)
 }

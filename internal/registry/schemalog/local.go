@@ -126,7 +126,7 @@ func (p *local) checkUsable() error {
 // copyWasComplete stays true once the copy has had all records of a source. The mirror stores that
 // only a second later, and the source may have a new record by then.
 func (p *local) copyWasComplete() bool {
-	m := p.log.Mirror()
+	m := p.log.Mirror().File
 	if m == nil {
 		return false
 	}
@@ -157,7 +157,7 @@ func (p *local) identify() (*identity, error) {
 				fmt.Sprintf("the records from offset %d to %d were lost", r.From, r.To-1)})
 		}
 	}
-	topicID := p.log.TopicID()
+	topicID := p.log.TopicID
 	content := topicID[:]
 	for _, l := range id.losses {
 		content = binary.BigEndian.AppendUint64(content, uint64(l.lastOffset))
@@ -173,7 +173,12 @@ func (p *local) hasLastBatch(at position) (found bool, err error) {
 	if at.lastOffset < 0 {
 		return true, nil
 	}
-	slice, err := p.log.Read(at.lastOffset, 1, true, logstore.ReadUncommitted)
+	slice, err := p.log.Reader().Read(logstore.ReadRequest{
+		Offset:      at.lastOffset,
+		MaxBytes:    1,
+		MinOneBatch: true,
+		Isolation:   logstore.ReadUncommitted,
+	})
 	if _, damaged := errors.AsType[logscan.Range](err); damaged {
 		return true, nil // a new image could only know less
 	}
@@ -184,7 +189,7 @@ func (p *local) hasLastBatch(at position) (found bool, err error) {
 	if slice.Len == 0 {
 		return false, nil
 	}
-	err = p.log.EachHeader(&slice, false, func(header batch.View) bool {
+	err = p.log.Reader().EachHeader(&slice, false, func(header batch.View) bool {
 		found = header.BaseOffset() == at.lastOffset && header.CRC() == at.lastCRC
 		return false
 	})

@@ -20,7 +20,7 @@ func (p *local) rollbacks() (all []state.Rollback, err error) {
 		all = append(all, rollbackOf(*o.Restored))
 	}
 	if o.TopicRestores != nil {
-		notes, err := o.TopicRestores(p.log.TopicID())
+		notes, err := o.TopicRestores(p.log.TopicID)
 		if err != nil {
 			return nil, err
 		}
@@ -28,7 +28,7 @@ func (p *local) rollbacks() (all []state.Rollback, err error) {
 			all = append(all, rollbackOf(note))
 		}
 	}
-	if mirror := p.log.Mirror(); mirror != nil {
+	if mirror := p.log.Mirror().File; mirror != nil {
 		event := fmt.Sprintf("promotion at offset %d, epoch %d", mirror.PromotedAt, mirror.ServingEpoch)
 		all = append(all, state.Rollback{Event: event})
 	}

@@ -82,7 +82,7 @@ func (l shardLog) Replay(ctx context.Context, _ func(batch.View) error) (endOffs
 			p.log.WhenCommitted(&logstore.Waiter{Offset: end, Done: func(*logstore.Waiter, error) { owner.trigger() }})
 			continue
 		}
-		w := &writer{partition: p, editor: s.image.Edit(), end: s.position.end, mirrored: p.log.Mirror() != nil}
+		w := &writer{partition: p, editor: s.image.Edit(), end: s.position.end, mirrored: p.log.Mirror().File != nil}
 		if w.rollbacks, err = p.rollbacks(); err != nil {
 			return 0, err
 		}
@@ -98,7 +98,7 @@ func (l shardLog) Replay(ctx context.Context, _ func(batch.View) error) (endOffs
 func (l shardLog) Append(batches []byte) (endOffset int64, err error) {
 	p := l.partition
 	w := p.writer.Load()
-	if p.log.LogEndOffset() != w.end || w.mirrored != (p.log.Mirror() != nil) {
+	if p.log.LogEndOffset() != w.end || w.mirrored != (p.log.Mirror().File != nil) {
 		return 0, errOtherWriter
 	}
 	if endOffset, err = l.Log.Append(batches); err == nil {

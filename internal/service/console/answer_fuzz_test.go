@@ -73,7 +73,7 @@ func storeWithJSON(f *testing.F) *logstore.Store {
 	f.Cleanup(func() { testutil.Must(f, store.Close(context.Background())) })
 	log, err := store.Ensure("t", meta.UUID{1}, 0, logstore.DefaultConfig())
 	testutil.Must(f, err)
-	_, err = log.Append(records, logstore.AppendOptions{})
+	_, err = log.AppendRecords(records, logstore.AppendOptions{})
 	testutil.Must(f, err)
 	testutil.Await(f, "the commit", func() bool { return log.HighWatermark() > 0 })
 	return store

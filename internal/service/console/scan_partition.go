@@ -75,7 +75,7 @@ func (s *scan) open(log *logstore.Partition, p *span) *partitionReader {
 func offsetAt(ctx context.Context, log *logstore.Partition, timeMs int64) (offset int64, err error) {
 	offset = log.HighWatermark()
 	err = awaitRemote(ctx, func() error {
-		found, ok, err := log.OffsetForTimestamp(ctx, timeMs, logstore.ReadUncommitted)
+		found, ok, err := log.Reader().OffsetForTimestamp(ctx, timeMs, logstore.ReadUncommitted)
 		if ok {
 			offset = found.Offset
 		}
@@ -179,7 +179,11 @@ func (c chunk) moreThanHalfBelow(offset int64) bool {
 func (r *partitionReader) fetch(offset, atLeast int64) (c chunk, err error) {
 	var slice logstore.Slice
 	err = awaitRemote(r.scan.ctx, func() (err error) {
-		slice, c.aborted, err = r.log.ReadWithAborted(offset, consoleReadBytes, true, false, nil)
+		slice, c.aborted, err = r.log.Reader().ReadWithAborted(logstore.ReadRequest{
+			Offset:      offset,
+			MaxBytes:    consoleReadBytes,
+			MinOneBatch: true,
+		}, nil)
 		return err
 	})
 	if damaged, ok := errors.AsType[logscan.Range](err); ok {

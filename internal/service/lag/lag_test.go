@@ -122,7 +122,7 @@ func logWithOneRecord(t *testing.T) *logstore.Partition {
 	builder.Append(time.Now().UnixMilli(), nil, []byte("x"))
 	records, err := builder.Build(nil)
 	testutil.Must(t, err)
-	_, err = log.Append(records, logstore.AppendOptions{Origin: logstore.OriginClient})
+	_, err = log.AppendRecords(records, logstore.AppendOptions{Origin: logstore.OriginClient})
 	testutil.Must(t, err)
 	testutil.Await(t, "the record is committed", func() bool { return log.HighWatermark() == 1 })
 	return log

@@ -137,7 +137,7 @@ func (r *Reader) Backlogs(positions []Position) []Backlog {
 		}
 		b, cached := &backlogs[i], false
 		b.HighWatermark = log.HighWatermark()
-		b.GapOffsets = log.Gaps().Count(p.Offset, b.HighWatermark)
+		b.GapOffsets = log.Gaps().List().Count(p.Offset, b.HighWatermark)
 		if b.AgeMs, cached = r.age(log, p, b.HighWatermark, nowMs); !cached && len(missing) < mostReads {
 			missing, toRead = append(missing, i), append(toRead, p)
 		}
@@ -178,7 +178,7 @@ func (r *Reader) readInBackground(positions []Position) {
 	defer cancel()
 	var local, remote []Position
 	for _, p := range positions {
-		if log := r.find(p.TopicID, p.Partition); log != nil && log.IsRemote(max(p.Offset, log.LogStartOffset())) {
+		if log := r.find(p.TopicID, p.Partition); log != nil && log.Reader().IsRemote(max(p.Offset, log.LogStartOffset())) {
 			remote = append(remote, p)
 		} else {
 			local = append(local, p)
@@ -238,7 +238,7 @@ func (r *Reader) advance(log *logstore.Partition, p Position, maxReads int, remo
 		if err != nil {
 			if log.Err() == nil && s.offset >= log.LogStartOffset() { // otherwise it was deleted or has moved meanwhile
 				r.failures.Warn(r.logger, "consumer lag in seconds is not known because a batch cannot be read",
-					"topic", log.Topic(), "partition", p.Partition, "offset", s.offset, "error", err)
+					"topic", log.Topic, "partition", p.Partition, "offset", s.offset, "error", err)
 			}
 			break
 		}
@@ -278,7 +278,12 @@ func (r *Reader) remember(p Position, s search) {
 // readHeader may wait for the disk.
 func readHeader(log *logstore.Partition, offset int64) (header, error) {
 	highWatermark, stable := log.HighWatermark(), log.LastStableOffset()
-	slice, err := log.Read(offset, 1, true, logstore.ReadUncommitted)
+	slice, err := log.Reader().Read(logstore.ReadRequest{
+		Offset:      offset,
+		MaxBytes:    1,
+		MinOneBatch: true,
+		Isolation:   logstore.ReadUncommitted,
+	})
 	if err != nil {
 		return header{}, err
 	}
@@ -298,7 +303,7 @@ func readHeader(log *logstore.Partition, offset int64) (header, error) {
 	if h.undecided = stable < h.nextOffset; h.undecided {
 		return h, nil
 	}
-	aborted, err := log.AbortedTransactions(v.BaseOffset(), h.nextOffset, nil)
+	aborted, err := log.Reader().Aborted(nil, v.BaseOffset(), h.nextOffset, nil)
 	h.skip = slices.ContainsFunc(aborted, func(a logstore.AbortedTxn) bool { return a.ProducerID == v.ProducerID() })
 	return h, err
 }

@@ -37,7 +37,7 @@ func oneRecordInMemory(f *testing.F) *logstore.Partition {
 	f.Cleanup(func() { testutil.Must(f, store.Close(context.Background())) })
 	log, err := store.Ensure("t", meta.UUID{1}, 0, logstore.DefaultConfig())
 	testutil.Must(f, err)
-	_, err = log.Append(testutil.SampleBatch(), logstore.AppendOptions{})
+	_, err = log.AppendRecords(testutil.SampleBatch(), logstore.AppendOptions{})
 	testutil.Must(f, err)
 	testutil.Await(f, "the commit", func() bool { return log.HighWatermark() == 1 })
 	return log

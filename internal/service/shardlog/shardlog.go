@@ -29,7 +29,7 @@ type shardLog struct {
 }
 
 func (l *shardLog) Append(batches []byte) (endOffset int64, err error) {
-	result, err := l.log.Append(batches, logstore.AppendOptions{
+	result, err := l.log.AppendRecords(batches, logstore.AppendOptions{
 		Origin: logstore.OriginCoordinator, LeaderEpoch: l.log.LeaderEpoch(), AwaitsCommit: true,
 	})
 	if errors.Is(err, logstore.ErrStalled) {
@@ -52,7 +52,7 @@ func (l *shardLog) WhenCommitted(endOffset int64, done func(err error)) {
 
 // CheckProducer implements coord.Log.
 func (l *shardLog) CheckProducer(producerID int64, producerEpoch int16, marker, raised bool, coordinatorEpoch int32) error {
-	return l.log.CheckProducer(producerID, producerEpoch, marker, raised, coordinatorEpoch)
+	return l.log.Producers().CheckEpochs(producerID, producerEpoch, marker, raised, coordinatorEpoch)
 }
 
 // MaxBatchBytes follows the topic's configuration at the time of the load.
@@ -79,7 +79,7 @@ func (l *shardLog) Replay(ctx context.Context, visit func(batch.View) error) (en
 		for len(records) > 0 {
 			view, rest, err := batch.Next(records)
 			if err != nil {
-				return 0, fmt.Errorf("%s-%d at offset %d: %w", log.Topic(), log.ID(), offset, err)
+				return 0, fmt.Errorf("%s-%d at offset %d: %w", log.Topic, log.ID, offset, err)
 			}
 			if err := visit(view); err != nil {
 				return 0, err
@@ -94,7 +94,12 @@ func (l *shardLog) Replay(ctx context.Context, visit func(batch.View) error) (en
 // faults on a mapped page and pins no segment while it decodes. Offsets that are
 // known to be damaged come as one batch that fails its CRC, so that a load can go on behind them.
 func Read(log *logstore.Partition, offset int64, iso logstore.Isolation, scratch *[]byte) ([]byte, error) {
-	slice, err := log.Read(offset, readBytes, true, iso)
+	slice, err := log.Reader().Read(logstore.ReadRequest{
+		Offset:      offset,
+		MaxBytes:    readBytes,
+		MinOneBatch: true,
+		Isolation:   iso,
+	})
 	if damaged, ok := errors.AsType[logscan.Range](err); ok {
 		return damaged.StandIn(), nil
 	}
@@ -110,7 +115,7 @@ func Read(log *logstore.Partition, offset int64, iso logstore.Isolation, scratch
 		return records, nil
 	}
 	if err := slice.CopyTo(records); err != nil {
-		return nil, fmt.Errorf("%s-%d: read at offset %d: %w", log.Topic(), log.ID(), offset, err)
+		return nil, fmt.Errorf("%s-%d: read at offset %d: %w", log.Topic, log.ID, offset, err)
 	}
 	return records, nil
 }

@@ -14,7 +14,7 @@ func Finish(l *locallog.Log) (line []int64, err error) {
 	if err := WriteSeals(l); err != nil { // first, because the recovery begins behind the snapshot
 		return nil, err
 	}
-	if err := RecordStart(l, l.Start()); err != nil {
+	if err := RecordStart(l, l.LogStartOffset()); err != nil {
 		return nil, err
 	}
 	if l.Env.Fence != nil {
@@ -40,8 +40,8 @@ func Finish(l *locallog.Log) (line []int64, err error) {
 
 func writeFinal(c locallog.Checkpoint, final locallog.Final) error {
 	l, g := c.Log(), final.Active
-	if l.Durable() < final.End {
-		return fmt.Errorf("%w: offsets from %d on are not durable", locallog.ErrStorage, l.Durable())
+	if l.DurableOffset() < final.End {
+		return fmt.Errorf("%w: offsets from %d on are not durable", locallog.ErrStorage, l.DurableOffset())
 	}
 	if l.Synced() < final.End {
 		return locallog.ErrNotInFiles

@@ -42,6 +42,6 @@ func StartIsImplied(edit locallog.Edit, start int64) bool {
 // WriteStart writes the file with a start of l into dir.
 func WriteStart(l *locallog.Log, dir string, start int64) error {
 	var offsets checkpoint.Offsets
-	offsets.Add(l.Topic, l.Partition, start)
+	offsets.Add(l.Topic, l.ID, start)
 	return offsets.Write(l.Env.FS, dir, layout.LogStartName)
 }

@@ -267,7 +267,7 @@ func (j *Job) idle() bool { return j.cancel == nil && !j.held && !j.Uncleanable(
 // contain turns a panic of work into an error, and stops the compaction of the log.
 func (j *Job) contain(work func() error) error {
 	l := j.log
-	err := contain.Cleaner.Run(l.Env.Logger, work, "topic", l.Topic, "partition", l.Partition)
+	err := contain.Cleaner.Run(l.Env.Logger, work, "topic", l.Topic, "partition", l.ID)
 	if errors.Is(err, contain.ErrPanic) {
 		j.uncleanable.Store(true)
 	}

@@ -54,8 +54,8 @@ func describe(l *locallog.Log, config *locallog.Config, list *segment.List) (cle
 		l.Sync() // a relaxed flush policy, or the journal, may leave that undone for long
 	}
 	described := cleaner.Log{
-		LogStartOffset:         l.Start(),
-		StableOffset:           min(l.LastStable(), l.Synced()),
+		LogStartOffset:         l.LogStartOffset(),
+		StableOffset:           min(l.LastStableOffset(), l.Synced()),
 		CleanedTo:              l.Progress.CleanedTo.Load(),
 		NowMs:                  l.Env.NowMs(),
 		MinCompactionLagMs:     config.MinCompactionLagMs,

@@ -121,14 +121,14 @@ func (v *move) completeCopy(x locallog.Exclusive) error {
 		return err
 	}
 	snapshot, epochs := x.Checkpoint.EncodeAll()
-	if l.Err() != nil || l.Durable() < l.End() || l.OpenCount() != v.openCount {
+	if l.Err() != nil || l.DurableOffset() < l.LogEndOffset() || l.OpenCount() != v.openCount {
 		return fmt.Errorf("the partition failed while it was moved: %w",
 			errors.Join(locallog.ErrStorage, l.Err()))
 	}
 	write := func(path string, content []byte) error {
 		return vfs.WriteFileAtomic(l.Env.FS, path, v.future, content)
 	}
-	if err := write(layout.SegmentFile(v.future, l.End(), layout.SnapshotSuffix), snapshot); err != nil {
+	if err := write(layout.SegmentFile(v.future, l.LogEndOffset(), layout.SnapshotSuffix), snapshot); err != nil {
 		return err
 	}
 	active := list.Active()
@@ -143,7 +143,7 @@ func (v *move) completeCopy(x locallog.Exclusive) error {
 	if err := write(filepath.Join(v.future, checkpoint.EpochsName), epochs); err != nil {
 		return err
 	}
-	start := max(l.Start(), l.Progress.RecordedStart.Load()) // a DeleteRecords may be under way
+	start := max(l.LogStartOffset(), l.Progress.RecordedStart.Load()) // a DeleteRecords may be under way
 	if start > 0 && !checkpointer.StartIsImplied(x.Edit, start) {
 		if err := checkpointer.WriteStart(l, v.future, start); err != nil {
 			return err

@@ -101,10 +101,10 @@ func (v *move) finish() error {
 	}
 	// The checkpoint there must have the log start when the copy gets its name, and no longer the
 	// offsets of an earlier stay.
-	if err := l.Env.WriteOffsets(v.to.Dir, map[*locallog.Log]int64{l: l.Start()}); err != nil {
+	if err := l.Env.WriteOffsets(v.to.Dir, map[*locallog.Log]int64{l: l.LogStartOffset()}); err != nil {
 		return err
 	}
-	path := filepath.Join(v.to.Dir.Path, layout.PartitionDir(l.Topic, l.Partition))
+	path := filepath.Join(v.to.Dir.Path, layout.PartitionDir(l.Topic, l.ID))
 	if err := l.Env.FS.Rename(v.future, path); err != nil {
 		return err
 	}
@@ -124,13 +124,13 @@ func (v *move) finish() error {
 // on the old files must have all records, whatever becomes of the move.
 func (v *move) leaveJournal() error {
 	l := v.log
-	if l.Synced() < l.End() {
+	if l.Synced() < l.LogEndOffset() {
 		l.Sync()
 	}
 	if err := l.Err(); err != nil {
 		return err
 	}
-	if synced, end := l.Synced(), l.End(); synced < end {
+	if synced, end := l.Synced(), l.LogEndOffset(); synced < end {
 		return fmt.Errorf("%w: offsets from %d to %d are not synced", locallog.ErrStorage, synced, end)
 	}
 	return l.Dir().Commits.Forget(commit.AllSegments, l.Commits())
@@ -138,10 +138,10 @@ func (v *move) leaveJournal() error {
 
 // adopt recovers the copy, all of which is synced, and serves the log from it.
 func (v *move) adopt(x locallog.Exclusive, path string) error {
-	l, end := v.log, v.log.End()
+	l, end := v.log, v.log.LogEndOffset()
 	t := v.to.Task(l, path)
 	t.Point, t.Durable = end, end
-	t.LogStart = l.Start()
+	t.LogStart = l.LogStartOffset()
 	t.CleanedTo = l.Progress.CleanedTo.Load()
 	state, _, err := v.to.Recover(l, t)
 	if err != nil {
@@ -187,7 +187,7 @@ func (v *move) removeOld(dir *locallog.LogDir, path string, segments *segment.Li
 	if err := openForReaders(segments); err != nil {
 		return err
 	}
-	name := layout.AsideDir(l.Topic, l.Partition, checkpoint.RandomUUID(), layout.DeleteDirSuffix)
+	name := layout.AsideDir(l.Topic, l.ID, checkpoint.RandomUUID(), layout.DeleteDirSuffix)
 	deleted := filepath.Join(dir.Path, name)
 	if err := env.FS.Rename(path, deleted); err != nil {
 		return err

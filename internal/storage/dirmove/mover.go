@@ -80,7 +80,7 @@ func (m *Mover) Begin(l *locallog.Log, to *reopen.Opener) error {
 	if m.ctx.Err() != nil {
 		return l.Wrap(locallog.ErrClosed)
 	}
-	name := layout.AsideDir(l.Topic, l.Partition, checkpoint.RandomUUID(), layout.FutureDirSuffix)
+	name := layout.AsideDir(l.Topic, l.ID, checkpoint.RandomUUID(), layout.FutureDirSuffix)
 	future := filepath.Join(to.Dir.Path, name)
 	v := &move{store: m.store, log: l, to: to, future: future, done: make(chan struct{})}
 	v.ctx, v.cancel = context.WithCancel(m.ctx)

@@ -37,8 +37,8 @@ func write(l *locallog.Log, stop []int64) error {
 		Stop:         stop,
 		Point:        l.Progress.RecoveryPoint.Load(),
 		CleanedTo:    l.Progress.CleanedTo.Load(),
-		Acknowledged: l.Durable(),
-		LogStart:     l.Progress.StartToRecord(l.Start()),
+		Acknowledged: l.DurableOffset(),
+		LogStart:     l.Progress.StartToRecord(l.LogStartOffset()),
 	}
 	for _, g := range l.Segments().All {
 		if g.Linked {

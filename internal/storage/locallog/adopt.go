@@ -188,7 +188,7 @@ func (x Exclusive) Restored(offset int64) { x.log.end.Restored(offset) }
 func (x Exclusive) ForgetProducers() {
 	l := x.log
 	none := producer.New()
-	none.SnapshotTaken(l.End())
+	none.SnapshotTaken(l.LogEndOffset())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.setProducers(none)

@@ -90,7 +90,7 @@ func CommitIsSlow(l *Log) bool {
 func Rules(l *Log, c *Config, origin Origin) validate.Rules {
 	return validate.Rules{
 		Topic:                l.Topic,
-		Partition:            l.Partition,
+		Partition:            l.ID,
 		FromClient:           origin == FromClient,
 		SegmentBytes:         c.SegmentBytes,
 		MaxMessageBytes:      c.MaxMessageBytes,
@@ -199,7 +199,7 @@ func (a *Append) runLocked() (Result, error) {
 	if err != nil {
 		return result, StorageError(err)
 	}
-	end := l.End()
+	end := l.LogEndOffset()
 	result.BaseOffset, result.LastOffset = end, end+a.Info.Records-1
 	sentOffset := batch.View(a.Records).BaseOffset()
 	a.assignOffsets(end)

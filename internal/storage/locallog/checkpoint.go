@@ -97,7 +97,7 @@ func (c Checkpoint) WriteSeals(write func(seal Seal, held bool) error) error {
 // that the records before it were committed, and a takeover that they are in the files.
 func (c Checkpoint) syncsFirst(seal Seal) bool {
 	l := c.log
-	return seal.End > l.Durable() && l.Config().FlushMessages <= 1 ||
+	return seal.End > l.DurableOffset() && l.Config().FlushMessages <= 1 ||
 		l.Env.Fence != nil && seal.End > l.Synced()
 }
 
@@ -263,7 +263,7 @@ func (c Checkpoint) Final() (Final, error) {
 	if g == nil {
 		return Final{}, l.Err()
 	}
-	final := Final{Active: g, End: l.End()}
+	final := Final{Active: g, End: l.LogEndOffset()}
 	if l.producers.Changed {
 		final.Snapshot = l.producers.Encode()
 	}

@@ -21,7 +21,7 @@ func (l *Log) Sync() {
 
 // SyncAll is Sync that fails unless the files then have all that was appended before.
 func (l *Log) SyncAll() error {
-	end, openCount := l.End(), l.OpenCount()
+	end, openCount := l.LogEndOffset(), l.OpenCount()
 	l.Sync()
 	if err := l.Err(); err != nil || l.Synced() >= end {
 		return err
@@ -56,7 +56,8 @@ func (l *Log) announce(result commit.Result) {
 }
 
 // WhenCommitted calls w.Done once, when the high watermark has reached w.Offset or the log has
-// failed. That may be before it returns. It never waits for the volume.
+// failed. That may be before it returns. It never waits for the volume. Set w.OpenCount before
+// acknowledging records; see OpenCount.
 func (l *Log) WhenCommitted(w *groupcommit.Waiter) {
 	defer contain.Fatal()
 	if !l.lockNoWait() {
@@ -117,7 +118,7 @@ func (o TailOwner) WriteFailed(b *tail.Buffer, err error) {
 type commitLog struct{ *Log }
 
 func (l commitLog) Entry() journal.Entry {
-	return journal.Entry{Topic: l.Topic, TopicID: l.TopicID, Partition: l.Partition}
+	return journal.Entry{Topic: l.Topic, TopicID: l.TopicID, Partition: l.ID}
 }
 
 func (l commitLog) Pending(v *commit.Pipeline, c *commit.Commit) commit.Pending {

@@ -40,7 +40,7 @@ var (
 func StorageError(err error) error { return fmt.Errorf("%w: %w", ErrStorage, err) }
 
 // Wrap adds the topic and the partition to an error.
-func (l *Log) Wrap(err error) error { return fmt.Errorf("%s-%d: %w", l.Topic, l.Partition, err) }
+func (l *Log) Wrap(err error) error { return fmt.Errorf("%s-%d: %w", l.Topic, l.ID, err) }
 
 // Err says why the log is offline or closed. It is nil while the log serves.
 func (l *Log) Err() error {

@@ -15,15 +15,6 @@ func (l *Log) Gaps() recovery.Gaps {
 	return recovery.Gaps{}
 }
 
-// InRange reports whether a consumer may have this position. One in a gap has read records that are
-// lost, and has missed none that the log has had since. It must not be reset, which may skip them.
-func (l *Log) InRange(offset int64) bool {
-	if past := l.Gaps().Past(offset); past > offset {
-		return past >= l.Start()
-	}
-	return l.Start() <= offset && offset <= l.End()
-}
-
 // +checklocks:l.mu
 func (l *Log) setGaps(gaps recovery.Gaps) {
 	l.resumeAt = gaps.ResumeAt()
@@ -54,7 +45,7 @@ func (e Edit) StoreGaps(gaps recovery.Gaps) error {
 //
 // +checklocks:a.log.mu
 func (a *Append) opensGap() bool {
-	return a.log.End() < a.log.resumeAt && !a.Info.Controls && a.Origin != FromSource
+	return a.log.LogEndOffset() < a.log.resumeAt && !a.Info.Controls && a.Origin != FromSource
 }
 
 // openGap begins a segment at the end of the last gap. Nothing follows an empty segment, so that
@@ -71,7 +62,7 @@ func (a *Append) openGap() (*segment.Segment, error) {
 		if _, err := a.rollDue(old); err != nil { // it loads what apply needs
 			return nil, err
 		}
-		v := batch.View(recovery.EmptyBatch(l.End(), l.End()+1, a.LeaderEpoch))
+		v := batch.View(recovery.EmptyBatch(l.LogEndOffset(), l.LogEndOffset()+1, a.LeaderEpoch))
 		v.SetMaxTimestamp(max(a.Info.MaxTimestamp-1, 1)) // 0 would mark lost records
 		filler := Append{Records: v, LeaderEpoch: a.LeaderEpoch, Config: a.Config, NowMs: a.NowMs, log: l}
 		if err := filler.write(old); err != nil { // +checklocksignore: filler.log is a.log
@@ -95,7 +86,7 @@ func (l *Log) CopyGap(from, to int64, epoch int32, timestampMs int64) error {
 	if !l.Mirror().Copying() {
 		return l.Wrap(ErrNotFollowing)
 	}
-	if err := edit.StoreGaps(l.Gaps().With(l.Start(), l.End(), to)); err != nil {
+	if err := edit.StoreGaps(l.Gaps().With(l.LogStartOffset(), l.LogEndOffset(), to)); err != nil {
 		return err
 	}
 	a := Append{

@@ -67,7 +67,7 @@ func (c Checkpoint) InnerSnapshotWritten(s *InnerSnapshot) {
 		l.snapshots.replaced = append(l.snapshots.replaced, offset)
 		return
 	}
-	changed := l.producers.Changed && l.End() > offset
+	changed := l.producers.Changed && l.LogEndOffset() > offset
 	l.snapshotTaken(offset)
 	l.producers.Changed = changed
 }

@@ -97,9 +97,9 @@ type Log struct {
 	snapshots *innerSnapshots // nil without a fence
 
 	// These are immutable once the store has published the log.
-	Topic     string
-	Partition int32
-	TopicID   [16]byte
+	Topic   string
+	ID      int32
+	TopicID [16]byte
 
 	Progress Progress
 }
@@ -137,7 +137,7 @@ type place struct {
 // Init prepares a log for the directory path in dir. It has no segments until it adopts a State.
 func (l *Log) Init(owner any, dir *LogDir, key checkpoint.Key, path string) {
 	l.Owner, l.Env = owner, dir.env
-	l.Topic, l.Partition = key.Topic, key.Partition
+	l.Topic, l.ID = key.Topic, key.Partition
 	l.place.Store(&place{dir, path})
 	if l.Env.Fence != nil {
 		l.snapshots = new(innerSnapshots)
@@ -154,7 +154,7 @@ func (l *Log) Init(owner any, dir *LogDir, key checkpoint.Key, path string) {
 }
 
 // Key names the partition.
-func (l *Log) Key() checkpoint.Key { return checkpoint.Key{Topic: l.Topic, Partition: l.Partition} }
+func (l *Log) Key() checkpoint.Key { return checkpoint.Key{Topic: l.Topic, Partition: l.ID} }
 
 // Dir is the log directory that holds the log.
 func (l *Log) Dir() *LogDir { return l.place.Load().dir }
@@ -164,7 +164,7 @@ func (l *Log) Path() string { return l.place.Load().path }
 
 // Logger adds the topic and the partition to each message.
 func (l *Log) Logger() *slog.Logger {
-	return l.Env.Logger.With("topic", l.Topic, "partition", l.Partition)
+	return l.Env.Logger.With("topic", l.Topic, "partition", l.ID)
 }
 
 // Unconfigured is the configuration of a log that has not been given one. It is compared by
@@ -193,24 +193,24 @@ func (l *Log) SetConfig(c Config) {
 	l.rollJitterMs = rand.Int64N(max(min(c.SegmentJitterMs, c.SegmentMs), 1))
 }
 
-// ClearConfig puts Unconfigured in force.
+// ClearConfig puts Unconfigured in force, which stops retention and compaction.
 func (l *Log) ClearConfig() { l.config.Store(Unconfigured) }
 
-// Start is the first offset that may be read.
-func (l *Log) Start() int64 { return l.start.Load() }
+// LogStartOffset is the first offset that may be read.
+func (l *Log) LogStartOffset() int64 { return l.start.Load() }
 
-// LastStable is the first offset of the oldest open transaction, or the high watermark. It is not
-// below Start, also when DeleteRecords has taken the beginning of an open transaction.
-func (l *Log) LastStable() int64 { return max(l.end.Stable(), l.start.Load()) }
+// LastStableOffset is the first offset of the oldest open transaction, or the high watermark. It is not
+// below the log start, also when DeleteRecords has taken the beginning of an open transaction.
+func (l *Log) LastStableOffset() int64 { return max(l.end.Stable(), l.start.Load()) }
 
 // HighWatermark is the end of what consumers may see.
 func (l *Log) HighWatermark() int64 { return l.end.High() }
 
-// End is the offset that the next record gets.
-func (l *Log) End() int64 { return l.end.Offset() }
+// LogEndOffset is the offset that the next record gets.
+func (l *Log) LogEndOffset() int64 { return l.end.Offset() }
 
-// Durable is the end of what is on stable storage, in the log's files or in the commit journal.
-func (l *Log) Durable() int64 { return l.end.Durable() }
+// DurableOffset is the end of what is on stable storage, in the log's files or in the commit journal.
+func (l *Log) DurableOffset() int64 { return l.end.Durable() }
 
 // Synced is the end of what is on stable storage in the log's own files.
 func (l *Log) Synced() int64 { return l.end.Synced() }

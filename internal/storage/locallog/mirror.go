@@ -29,6 +29,9 @@ type Mirror struct {
 // Mirror returns the state in force.
 func (l *Log) Mirror() Mirror { return Mirror{l.mirror.Load()} }
 
+// ReadOnly reports whether the log is mirrored and not promoted.
+func (l *Log) ReadOnly() bool { return l.Mirror().ReadOnly(l.Config()) }
+
 // Following reports whether the log is a copy whose promotion has not begun.
 func (m Mirror) Following() bool { return m.File.Following() }
 
@@ -71,7 +74,7 @@ func (l *Log) BecomeCopy(file *checkpoint.Mirror) error {
 	switch {
 	case l.Mirror().File != nil || !l.Config().MirrorFollowing:
 		return ErrNotFollowing
-	case l.End() > 0:
+	case l.LogEndOffset() > 0:
 		return ErrHasRecords
 	case l.paused:
 		return errPaused
@@ -91,7 +94,7 @@ func (l *Log) setMirror(file *checkpoint.Mirror) {
 	}
 	l.leaderEpoch.Store(max(l.leaderEpoch.Load(), file.ServingEpoch))
 	if file.Following() { // an epoch without records is not a copied one
-		l.epochs.TruncateEnd(l.End())
+		l.epochs.TruncateEnd(l.LogEndOffset())
 		l.epochNoted = 0
 	}
 }
@@ -120,8 +123,8 @@ func (a *Append) admitCopied() error {
 	if !l.Mirror().Copying() {
 		return ErrNotFollowing
 	}
-	if v.BaseOffset() != l.End() {
-		return fmt.Errorf("%w: it is %d, not %d", ErrEndMoved, l.End(), v.BaseOffset())
+	if v.BaseOffset() != l.LogEndOffset() {
+		return fmt.Errorf("%w: it is %d, not %d", ErrEndMoved, l.LogEndOffset(), v.BaseOffset())
 	}
 	if err := l.producers.CheckCopiedMemory(a.Records); err != nil {
 		return err

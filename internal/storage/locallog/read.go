@@ -31,17 +31,22 @@ type Reader struct{ log *Log }
 // Reader returns the log's reader.
 func (l *Log) Reader() Reader { return Reader{l} }
 
-// Request describes a read. logstore.Partition.Read has the contract.
-type Request struct {
+// ReadRequest describes a read.
+type ReadRequest struct {
 	Offset      int64
 	MaxBytes    int
-	MinOneBatch bool
+	MinOneBatch bool // return the first batch even if it exceeds MaxBytes
 	Isolation   Isolation
 	NoWait      bool // return ErrWouldBlock instead of waiting for a disk
 }
 
-// Read returns whole batches of one segment, which stay readable until the slice is released.
-func (r Reader) Read(q Request) (segment.Slice, error) {
+// Read returns whole batches of one segment, from the one that contains the offset or the next one
+// that is left. They stay readable until the slice is released. The slice is empty at the end of
+// what the isolation level may see, and only there can it consist of batches without records.
+//
+// No read waits for the bucket. While a block of a remote segment is being downloaded, the error is
+// a remotelog.Pending.
+func (r Reader) Read(q ReadRequest) (segment.Slice, error) {
 	if r.log.failure.Load() == nil {
 		return r.readSegments(q)
 	}
@@ -57,7 +62,9 @@ func (r Reader) Read(q Request) (segment.Slice, error) {
 	return segment.Slice{}, ErrWouldBlock
 }
 
-// EachHeader is Slice.EachHeader with the errors of a read.
+// EachHeader calls visit with the header of each batch of a slice, until it returns false. A header
+// is valid during the call. At a damaged one the error is ErrCorruptMessage. With noWait the slice
+// must be Resident, and the error may be ErrWouldBlock.
 func (r Reader) EachHeader(s *segment.Slice, noWait bool, visit func(header batch.View) bool) error {
 	if err := s.EachHeader(noWait, visit); err != nil {
 		return r.readFailed(err)
@@ -66,6 +73,43 @@ func (r Reader) EachHeader(s *segment.Slice, noWait bool, visit func(header batc
 }
 
 // limit is the first position that iso may not see.
+// CopyIntact reads a slice into b, which has its length, and returns the length of the batches
+// before the first damaged one. If that is the first, the error is ErrCorruptMessage. It blocks.
+func (r Reader) CopyIntact(s *segment.Slice, b []byte) (int, error) {
+	n, err := s.CopyIntact(b)
+	if errors.Is(err, logfile.ErrTorn) {
+		err = r.log.Wrap(fmt.Errorf("%w: %w", validate.ErrCorruptMessage, err))
+	}
+	return n, err
+}
+
+// InRange reports whether a consumer may have this position. One that comes from the source of a
+// copy may be ahead of the log end.
+func (r Reader) InRange(offset int64) bool {
+	return r.inLog(offset) || offset >= r.log.LogStartOffset() && r.log.ReadOnly()
+}
+
+// inLog reports whether an offset is in the log, at its end, or in a gap whose end the log start has
+// not passed. A consumer in a gap has read records that are lost, and has missed none that the log
+// has had since. It must not be reset, which may skip them.
+func (r Reader) inLog(offset int64) bool {
+	l := r.log
+	if past := l.Gaps().Past(offset); past > offset {
+		return past >= l.LogStartOffset()
+	}
+	return l.LogStartOffset() <= offset && offset <= l.LogEndOffset()
+}
+
+// IsRemote reports whether an offset lies before the first local segment of a log that has remote
+// ones. It is cheap enough for every fetch.
+func (r Reader) IsRemote(offset int64) bool {
+	if r.log.Remote() == nil {
+		return false
+	}
+	all := r.log.Segments().All
+	return len(all) > 0 && offset < all[0].BaseOffset
+}
+
 func (r Reader) limit(iso Isolation) mark.Position {
 	switch iso {
 	case ReadCommitted:
@@ -78,7 +122,7 @@ func (r Reader) limit(iso Isolation) mark.Position {
 
 func (r Reader) outOfRange(offset int64) error {
 	l := r.log
-	return l.Wrap(fmt.Errorf("%w: %d is not in [%d, %d]", ErrOffsetOutOfRange, offset, l.Start(), l.End()))
+	return l.Wrap(fmt.Errorf("%w: %d is not in [%d, %d]", ErrOffsetOutOfRange, offset, l.LogStartOffset(), l.LogEndOffset()))
 }
 
 func (r Reader) readFailed(err error) error {
@@ -90,7 +134,7 @@ func (r Reader) readFailed(err error) error {
 
 // readSegments loads the limit before the list, so the list is at least as new. A segment of the
 // list that stands before the limit's was sealed when the limit was stored, so all of it is visible.
-func (r Reader) readSegments(q Request) (segment.Slice, error) {
+func (r Reader) readSegments(q ReadRequest) (segment.Slice, error) {
 	l := r.log
 again:
 	for {
@@ -98,8 +142,8 @@ again:
 			return segment.Slice{}, err
 		}
 		limit := r.limit(q.Isolation)
-		if start := l.Start(); q.Offset < start || q.Offset > limit.Offset {
-			if !l.InRange(q.Offset) {
+		if start := l.LogStartOffset(); q.Offset < start || q.Offset > limit.Offset {
+			if !r.inLog(q.Offset) {
 				return segment.Slice{}, r.outOfRange(q.Offset)
 			}
 			q.Offset = max(q.Offset, start)
@@ -131,7 +175,7 @@ again:
 			// A recovery may cut what is not durable. A map would then raise SIGBUS beyond the new
 			// end of the file, where a read by descriptor just ends.
 			mapBytes := int64(0)
-			if q.Isolation != ReadLogEnd || limit.Offset <= l.Durable() {
+			if q.Isolation != ReadLogEnd || limit.Offset <= l.DurableOffset() {
 				mapBytes = int64(l.Config().SegmentBytes)
 			}
 			s, err := g.Read(q.Offset, limit.Base, limit.At, q.MaxBytes, q.MinOneBatch, q.NoWait, mapBytes)
@@ -167,19 +211,19 @@ again:
 // Bucket gives access to the log's objects.
 func (r Reader) Bucket() remote.Bucket {
 	l := r.log
-	name := remotelog.Log{Topic: l.Topic, TopicID: l.TopicID, Partition: l.Partition}
+	name := remotelog.Log{Topic: l.Topic, TopicID: l.TopicID, Partition: l.ID}
 	return remote.Bucket{Reader: l.Env.Bucket, Log: name}
 }
 
 // readRemote reads at an offset below localStart. If next is above that offset, no record lies
 // between the two, and the read has to be repeated there.
-func (r Reader) readRemote(q Request, localStart, limit int64) (s segment.Slice, next int64, err error) {
+func (r Reader) readRemote(q ReadRequest, localStart, limit int64) (s segment.Slice, next int64, err error) {
 	l := r.log
 	segments, err := l.Remote().Between(q.Offset, localStart)
 	switch {
 	case err != nil:
 		return s, q.Offset, l.Wrap(err)
-	case q.Offset < l.Start(): // retention may have shortened the list since the caller checked
+	case q.Offset < l.LogStartOffset(): // retention may have shortened the list since the caller checked
 		return s, q.Offset, r.outOfRange(q.Offset)
 	case len(segments) == 0:
 		return s, localStart, nil

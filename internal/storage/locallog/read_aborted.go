@@ -13,17 +13,18 @@ import (
 // the markers of its transactions.
 var errSliceRemoved = fmt.Errorf("%w: the segment was removed during the read; read again", ErrStorage)
 
-// ReadWithAborted is Read for a read_committed consumer. It appends the aborted transactions that
-// overlap the slice to into.
-func (r Reader) ReadWithAborted(q Request,
+// ReadWithAborted is Read with ReadCommitted, whatever the request says. It appends the aborted
+// transactions that overlap the slice to into.
+func (r Reader) ReadWithAborted(q ReadRequest,
 	into []index.AbortedTxn) (segment.Slice, []index.AbortedTxn, error) {
+	q.Isolation = ReadCommitted
 	for {
 		s, err := r.Read(q)
 		if err != nil || s.Len == 0 {
 			return s, into, err
 		}
 		from := q.Offset
-		if from < r.log.Start() { // it may lie in a gap
+		if from < r.log.LogStartOffset() { // it may lie in a gap
 			from = r.log.Gaps().Past(from)
 		}
 		into, err = r.Aborted(&s, from, s.VisibleEnd, into)
@@ -38,7 +39,8 @@ func (r Reader) ReadWithAborted(q Request,
 }
 
 // Aborted appends the aborted transactions that overlap the offsets [from, to) to into. With a
-// slice, it returns those that overlap the slice from that offset on.
+// slice, it returns those that overlap the slice from that offset on, also if the slice extends past
+// to. After an error it is unknown which records a reader may not see, so it must get none.
 func (r Reader) Aborted(s *segment.Slice, from, to int64,
 	into []index.AbortedTxn) ([]index.AbortedTxn, error) {
 	l := r.log
@@ -58,7 +60,7 @@ func (r Reader) Aborted(s *segment.Slice, from, to int64,
 		if err != nil && list == l.Segments() {
 			return into[:before], l.Wrap(StorageError(err))
 		}
-		if s != nil && s.Remote() && from < l.Start() { // retention may have taken the markers
+		if s != nil && s.Remote() && from < l.LogStartOffset() { // retention may have taken the markers
 			return into[:before], l.Wrap(errSliceRemoved)
 		}
 		if complete && err == nil {

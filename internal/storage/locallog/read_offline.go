@@ -21,7 +21,7 @@ func (r Reader) refusal(iso Isolation) error {
 	if err == nil {
 		return nil
 	}
-	if iso != ReadLogEnd && errors.Is(err, logend.ErrSyncFull) && l.HighWatermark() <= l.Durable() {
+	if iso != ReadLogEnd && errors.Is(err, logend.ErrSyncFull) && l.HighWatermark() <= l.DurableOffset() {
 		return nil
 	}
 	return err
@@ -35,7 +35,7 @@ func (r Reader) TrustedEnd() int64 {
 // readOffline reads an offline log that refusal lets serve. Above TrustedEnd, the page cache may
 // have the only good copy of the file's bytes, and can drop it at any time. So those batches are
 // copied to memory and checked. In place of a bad one the reader gets the log's failure.
-func (r Reader) readOffline(q Request) (segment.Slice, error) {
+func (r Reader) readOffline(q ReadRequest) (segment.Slice, error) {
 	l := r.log
 	l.offlineMu.RLock()
 	defer l.offlineMu.RUnlock()
@@ -78,9 +78,9 @@ func (r Reader) readOffline(q Request) (segment.Slice, error) {
 // checkForLookup reads the untrusted part of an offline log, because a lookup by time would pass
 // over a damaged batch.
 func (r Reader) checkForLookup(iso Isolation) error {
-	next := max(r.TrustedEnd(), r.log.Start())
+	next := max(r.TrustedEnd(), r.log.LogStartOffset())
 	for r.log.Err() != nil {
-		s, err := r.Read(Request{Offset: next, MaxBytes: offlineCopyBytes, MinOneBatch: true, Isolation: iso})
+		s, err := r.Read(ReadRequest{Offset: next, MaxBytes: offlineCopyBytes, MinOneBatch: true, Isolation: iso})
 		if err != nil || s.Len == 0 {
 			return err
 		}

@@ -8,14 +8,15 @@ import (
 	"kaas/logstore/segment"
 )
 
-// OffsetForTimestamp finds the first record whose timestamp is at or after timestampMs.
+// OffsetForTimestamp finds the first record whose timestamp is at or after timestampMs (KIP-79).
+// It decodes one batch and may block. Like Read, it may return a remotelog.Pending.
 func (r Reader) OffsetForTimestamp(ctx context.Context, timestampMs int64,
 	iso Isolation) (found segment.TimestampOffset, ok bool, err error) {
 	l, none := r.log, segment.TimestampOffset{}
 	if err := r.checkForLookup(iso); err != nil {
 		return none, false, err
 	}
-	limit, start := r.limit(iso).Offset, l.Start()
+	limit, start := r.limit(iso).Offset, l.LogStartOffset()
 	remote, next := r.remoteLookup(start, limit), start
 	for g := range r.Segments(start) {
 		// Segments may be evicted during the lookup, so remote ones can precede any local one.
@@ -48,13 +49,14 @@ func (r Reader) OffsetForTimestamp(ctx context.Context, timestampMs int64,
 	return none, false, nil
 }
 
-// MaxTimestamp finds the first record that has the largest timestamp.
+// MaxTimestamp finds the first record that has the largest timestamp (KIP-734). Like Read, it may
+// return a remotelog.Pending.
 func (r Reader) MaxTimestamp(ctx context.Context, iso Isolation) (segment.TimestampOffset, bool, error) {
 	l, none := r.log, segment.TimestampOffset{}
 	if err := r.checkForLookup(iso); err != nil {
 		return none, false, err
 	}
-	limit, start := r.limit(iso).Offset, l.Start()
+	limit, start := r.limit(iso).Offset, l.LogStartOffset()
 	best := segment.TimestampOffset{TimestampMs: -1}
 	var remote []remotelog.Segment
 	next := start

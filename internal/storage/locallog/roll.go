@@ -28,7 +28,7 @@ func (a *Append) segment() (*segment.Segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	outOfOffsets := g.SizeBytes.Load() > 0 && l.End()+a.Info.Records-1-g.BaseOffset > math.MaxInt32
+	outOfOffsets := g.SizeBytes.Load() > 0 && l.LogEndOffset()+a.Info.Records-1-g.BaseOffset > math.MaxInt32
 	switch {
 	case !due && !outOfOffsets:
 		return g, nil
@@ -93,7 +93,7 @@ func (a *Append) rollDue(g *segment.Segment) (bool, error) {
 //
 // +checklocks:l.mu
 func (l *Log) roll(kept *segment.Segment, nowMs int64) (*segment.Segment, error) {
-	return l.rollTo(l.End(), kept, nowMs)
+	return l.rollTo(l.LogEndOffset(), kept, nowMs)
 }
 
 // rollTo is roll for a segment that begins at end, which is the log end or the end of a gap.

@@ -17,8 +17,14 @@ var ErrOverlaps = errors.New("a batch overlaps the end of the copy")
 // copiedRunBytes bounds the batches of one write, and so how long the partition stays locked.
 const copiedRunBytes = 1 << 20
 
-// Append checks batches that were fetched for the log end end, and appends them in runs at their
-// own offsets. It fills gaps, and drops a last batch that is cut short.
+// Append appends batches of the source unchanged, at their offsets. end is the log end for which
+// they were fetched. A last batch that is cut short is dropped.
+//
+// It checks each batch's CRC and the order, and applies producer state. The source has enforced
+// the rules for sizes, timestamps and sequences, and nothing is decompressed. Recovery and doctor
+// take a gap in a segment for damage, so gaps are filled with batches without records.
+//
+// After an error, the batches before the one that caused it stay. It may raise LeaderEpoch.
 func (c rules) Append(end int64, records []byte) error {
 	for {
 		first, rest, err := nextCopied(records)

@@ -14,7 +14,7 @@ import (
 	"kaas/logstore/validate"
 )
 
-// Copy changes a mirrored log. The methods of logstore.Partition that call it have the contracts.
+// Copy changes a mirrored log.
 type Copy struct {
 	rules
 	log *locallog.Log
@@ -23,7 +23,8 @@ type Copy struct {
 // Of returns l as a copy.
 func Of(l *locallog.Log) Copy { return Copy{rules{logTarget{l}}, l} }
 
-// Follow makes an empty log the copy of a source's partition, whose leader has sourceEpoch.
+// Follow makes an empty log with Config.MirrorFollowing the copy of a source's partition, whose
+// leader has sourceEpoch. It raises LeaderEpoch.
 func (c Copy) Follow(sourceCluster string, sourceTopicID [16]byte, sourceEpoch int32) error {
 	defer contain.Fatal()
 	l := c.log
@@ -77,14 +78,6 @@ func (c Copy) RecordEpoch() int32 {
 	return -1
 }
 
-// UpdateSynced is Update for a change that speaks of the present log end.
-func (c Copy) UpdateSynced(change func(*checkpoint.Mirror)) error {
-	if err := c.log.SyncAll(); err != nil {
-		return err
-	}
-	return c.Update(change)
-}
-
 // FollowStart moves the log start to the source's, as far as the high watermark allows.
 func (c Copy) FollowStart(sourceStart int64) error {
 	l := c.log
@@ -99,13 +92,16 @@ func (c Copy) FollowStart(sourceStart int64) error {
 // deletes all records, as the source has. It also forgets the producers, because the markers of
 // their open transactions may be among the skipped offsets. The records go first, or those of an
 // open transaction would become visible.
+//
+// It may be repeated. The log end stays, since the source's start can lie inside a batch. Append or
+// FillSkipped moves it.
 func (c Copy) SkipTo(sourceStart int64) error {
 	defer contain.Fatal()
 	l := c.log
 	if err := l.SyncAll(); err != nil {
 		return err
 	}
-	end := l.End()
+	end := l.LogEndOffset()
 	if sourceStart <= end {
 		return nil
 	}
@@ -132,7 +128,7 @@ func (c Copy) forgetProducers(end int64) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	if l.Start() != end || l.End() != end {
+	if l.LogStartOffset() != end || l.LogEndOffset() != end {
 		return locallog.ErrEndMoved
 	}
 	name := layout.SegmentFile(l.Path(), end, layout.SnapshotSuffix)
@@ -143,8 +139,10 @@ func (c Copy) forgetProducers(end int64) error {
 	return nil
 }
 
-// FillSkipped moves the log end to the offset of SkipTo.
-func (c Copy) FillSkipped() error { return c.fillSkipped(c.log.End(), max(c.RecordEpoch(), 0)) }
+// FillSkipped moves the log end to the offset of SkipTo, for a source that has no record there yet.
+func (c Copy) FillSkipped() error {
+	return c.fillSkipped(c.log.LogEndOffset(), max(c.RecordEpoch(), 0))
+}
 
 // storePhase stores a file with a new phase. After an error only a recovery can tell which phase
 // the file has, so the log goes offline.

@@ -27,7 +27,7 @@ func (c Copy) EndOfGap(epochEnd int64, noWait bool) (int64, error) {
 	if noWait {
 		return epochEnd, locallog.ErrWouldBlock
 	}
-	offset := max(epochEnd, c.log.Start())
+	offset := max(epochEnd, c.log.LogStartOffset())
 	for found := false; !found && offset < limit; {
 		var err error
 		offset, found, err = c.passFillers(offset, limit)
@@ -42,7 +42,7 @@ func (c Copy) EndOfGap(epochEnd int64, noWait bool) (int64, error) {
 // found says that another batch begins there. Compaction may have removed the fillers.
 func (c Copy) passFillers(offset, limit int64) (next int64, found bool, err error) {
 	reader := c.log.Reader()
-	s, err := reader.Read(locallog.Request{
+	s, err := reader.Read(locallog.ReadRequest{
 		Offset:      offset,
 		MaxBytes:    gapReadBytes,
 		MinOneBatch: true,

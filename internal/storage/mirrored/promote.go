@@ -10,9 +10,17 @@ import (
 	"kaas/logstore/validate"
 )
 
-// PlaceGap comes before Promote if the source may have records that the copy lacks. New records
+// ForcePromotion is Promote for a copy that may lack records of its source.
+func (c Copy) ForcePromotion() error {
+	if err := c.placeGap(); err != nil {
+		return err
+	}
+	return c.Promote()
+}
+
+// placeGap comes before Promote if the source may have records that the copy lacks. New records
 // then follow a gap, and get none of their offsets.
-func (c Copy) PlaceGap() error {
+func (c Copy) placeGap() error {
 	l := c.log
 	edit, err := l.BeginEdit()
 	if err != nil {
@@ -22,7 +30,7 @@ func (c Copy) PlaceGap() error {
 	if !l.Mirror().Following() {
 		return nil
 	}
-	return edit.StoreGaps(l.Gaps().Placed(l.Start(), l.End(), l.Env.NowMs()))
+	return edit.StoreGaps(l.Gaps().Placed(l.LogStartOffset(), l.LogEndOffset(), l.Env.NowMs()))
 }
 
 // AdoptGap enters the last gap of the source if the copy ends in it. No batch shows that gap until
@@ -45,7 +53,7 @@ func (c Copy) AdoptGap(source offsetgap.List) error {
 
 func (c Copy) enterGap(gap offsetgap.Range) error {
 	l := c.log
-	if end := l.End(); end < gap.From || max(end, l.Gaps().ResumeAt()) >= gap.To {
+	if end := l.LogEndOffset(); end < gap.From || max(end, l.Gaps().ResumeAt()) >= gap.To {
 		return nil
 	}
 	if err := l.SyncAll(); err != nil { // the log must reach the gap after a power failure too
@@ -59,14 +67,15 @@ func (c Copy) enterGap(gap offsetgap.Range) error {
 	if !l.Mirror().Copying() {
 		return l.Wrap(locallog.ErrNotFollowing)
 	}
-	gaps := l.Gaps().With(l.Start(), l.End(), gap.To)
+	gaps := l.Gaps().With(l.LogStartOffset(), l.LogEndOffset(), gap.To)
 	if gaps.LeaderEpoch, err = c.epochAbove(0); err != nil {
 		return err
 	}
 	return edit.StoreGaps(gaps)
 }
 
-// Promote makes a copy writable, for good. It may be repeated after an error or a crash.
+// Promote makes a copy writable, for good. It may be repeated after an error or a crash. It does
+// nothing in a log that is promoted or has never followed a source.
 //
 //  1. The copy ends: the file gets the phase promoting, the log end and a higher serving epoch.
 //  2. That epoch begins in the table. A consumer that has read further at the source finds that
@@ -85,13 +94,13 @@ func (c Copy) Promote() error {
 		return err
 	}
 	if l.Gaps().Due { // the copy has lost its end, perhaps with an earlier promotion
-		if err := c.PlaceGap(); err != nil {
+		if err := c.placeGap(); err != nil {
 			return err
 		}
 	}
 	openCount := l.OpenCount()
-	open := c.OpenTransactions()
-	promoting, err := c.promoting(current, l.End(), open)
+	open := l.Producers().OpenTransactions()
+	promoting, err := c.promoting(current, l.LogEndOffset(), open)
 	if err != nil {
 		return err
 	}
@@ -109,7 +118,7 @@ func (c Copy) Promote() error {
 
 	promoted := *promoting
 	promoted.Phase = checkpoint.MirrorPromoted
-	promoted.WritableAt = l.End()
+	promoted.WritableAt = l.LogEndOffset()
 	if err := l.SyncAll(); err != nil {
 		return err
 	}
@@ -135,9 +144,4 @@ func (c Copy) abort(t producer.Producer) (err error) {
 	}
 	_, err = a.Run()
 	return err
-}
-
-// OpenTransactions lists the producers that have an open transaction, oldest first.
-func (c Copy) OpenTransactions() []producer.Producer {
-	return c.log.Producers().OpenTransactions()
 }

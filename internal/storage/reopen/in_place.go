@@ -41,9 +41,9 @@ func InPlace(l *locallog.Log, openerOf func(*locallog.LogDir) *Opener) error {
 	t := o.Task(l, l.Path())
 	t.TopicID = l.TopicID
 	t.Point = l.Reader().TrustedEnd()
-	t.LogStart, t.StartKnown = l.Start(), true
+	t.LogStart, t.StartKnown = l.LogStartOffset(), true
 	t.CleanedTo = l.Progress.CleanedTo.Load()
-	t.Durable = l.Durable()
+	t.Durable = l.DurableOffset()
 	t.Acknowledged = l.HighWatermark()
 	t.Relaxed = l.Config().FlushMessages > 1
 	t.KeepDurable = !wasTruncated(l)
@@ -85,7 +85,7 @@ func (o *Opener) restoreFromJournal(x locallog.Exclusive) (rest *unwritten.Error
 
 func (o *Opener) replay(x locallog.Exclusive, lastBlock uint64) (rest *unwritten.Error, err error) {
 	l := x.Log()
-	synced, durable := l.Synced(), l.Durable()
+	synced, durable := l.Synced(), l.DurableOffset()
 	if synced >= durable {
 		return nil, nil
 	}
@@ -99,7 +99,7 @@ func (o *Opener) replay(x locallog.Exclusive, lastBlock uint64) (rest *unwritten
 	}
 	contents.Logger = o.Env.Logger
 	file := func(base int64) string { return layout.SegmentFile(l.Path(), base, layout.LogSuffix) }
-	_, err = contents.Apply(l.Topic, l.Partition, l.TopicID, synced, file)
+	_, err = contents.Apply(l.Topic, l.ID, l.TopicID, synced, file)
 	restored := durable
 	if errors.As(err, &rest) {
 		restored, err = rest.FirstOffset(), nil
@@ -121,7 +121,7 @@ func (o *Opener) replay(x locallog.Exclusive, lastBlock uint64) (rest *unwritten
 // checkReplay fails unless the replay has covered the offsets [synced, durable), which the journal
 // may drop afterwards.
 func (o *Opener) checkReplay(l *locallog.Log, contents *journal.Contents, synced, durable int64) error {
-	entries := contents.Of(l.Topic, l.Partition, l.TopicID)
+	entries := contents.Of(l.Topic, l.ID, l.TopicID)
 	from, _, err := entries.Synced()
 	if err != nil {
 		return err

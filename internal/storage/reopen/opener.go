@@ -106,7 +106,7 @@ func (o *Opener) NoteLost(l *locallog.Log, topicID [16]byte, from, to int64) err
 	if from >= to {
 		return nil
 	}
-	name := absence.Log{TopicID: topicID, Index: l.Partition}
+	name := absence.Log{TopicID: topicID, Index: l.ID}
 	if err := o.Absences().NoteLost(name, absence.Range{From: from, To: to}); err != nil {
 		return fmt.Errorf("the offsets %d to %d are lost, and the note that makes the backup keep its "+
 			"copy cannot be written: %w", from, to-1, err)

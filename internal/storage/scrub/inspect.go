@@ -169,7 +169,7 @@ func (v *verifier) verify(ctx context.Context, l *locallog.Log, baseOffset int64
 	}
 	g.SetDamage(ranges)
 	save(l.Env, l.Path(), l.Segments().All)
-	report(l.Env, "the scrub found a damaged segment", g, "topic", l.Topic, "partition", l.Partition)
+	report(l.Env, "the scrub found a damaged segment", g, "topic", l.Topic, "partition", l.ID)
 	return ranges != nil
 }
 

@@ -71,7 +71,7 @@ func (s *Scrubber) scrubSlot(ctx context.Context, slot int64) {
 		all := l.Segments().All
 		for i := 0; i+1 < len(all) && ctx.Err() == nil; i++ {
 			base := all[i].BaseOffset
-			key = fmt.Appendf(key[:0], "%s %d %d", l.Topic, l.Partition, base)
+			key = fmt.Appendf(key[:0], "%s %d %d", l.Topic, l.ID, base)
 			if crc32c.Sum(key)%slots == turn && s.verifier.verify(ctx, l, base) {
 				s.Found(l)
 			}

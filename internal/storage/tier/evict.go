@@ -41,7 +41,7 @@ func (e *Evictor) evict(edit locallog.Edit, segments []*segment.Segment,
 	if len(entries) == 0 {
 		return refused
 	}
-	file := l.Remote().Extended(l.TopicID, entries, allAborted).From(l.Start())
+	file := l.Remote().Extended(l.TopicID, entries, allAborted).From(l.LogStartOffset())
 	// A crash must not reopen a transaction of these segments, nor lose the name of the next one.
 	l.Sync()
 	if err := l.Err(); err != nil || l.Synced() < high {

@@ -61,7 +61,15 @@ func (e *Evictor) tiered(c *locallog.Config) bool {
 	return c.RemoteStorage && !c.CleanupCompact
 }
 
-// SetArchived says which segments may be evicted, and keeps the slice. nil withdraws that.
+// Enabled reports whether the topic has remote.storage.enable=true.
+func (e *Evictor) Enabled() bool { return e.log.Config().RemoteStorage }
+
+// CopyDisabled reports whether the topic has remote.log.copy.disable=true.
+func (e *Evictor) CopyDisabled() bool { return e.log.Config().RemoteCopyDisable }
+
+// SetArchived names the sealed segments that a committed manifest has, in ascending order. Only
+// these may be evicted, at a later check of retention. nil withdraws that permission. The evictor
+// keeps the slice, so the caller must not change it.
 func (e *Evictor) SetArchived(segments []remotelog.Segment) {
 	if len(segments) == 0 || e.log.Config().RemoteCopyDisable { // the tiered offsets stay, as in Kafka
 		e.archive.withdraw(e.log.Segments().All)
@@ -73,7 +81,7 @@ func (e *Evictor) SetArchived(segments []remotelog.Segment) {
 // Tiers says where the log's records are. It takes no lock.
 func (e *Evictor) Tiers() remotelog.Tiers {
 	l := e.log
-	now := view{Segments: l.Segments().All, LogStart: l.Start(), Stable: l.LastStable(), End: l.End()}
+	now := view{Segments: l.Segments().All, LogStart: l.LogStartOffset(), Stable: l.LastStableOffset(), End: l.LogEndOffset()}
 	now.Remote = l.Remote()
 	return e.archive.tiers(now, e.tiered(l.Config()))
 }
@@ -171,14 +179,14 @@ func findDue(edit locallog.Edit, c *locallog.Config, nowMs int64) (d due, err er
 	if locked.Paused() {
 		return due{}, nil
 	}
-	d = due{all: l.Segments().All, stable: l.LastStable(), high: l.HighWatermark()}
+	d = due{all: l.Segments().All, stable: l.LastStableOffset(), high: l.HighWatermark()}
 	rules := retention.Rules{
 		Delete:         true,
 		Local:          true,
 		RetentionBytes: c.LocalRetentionBytes,
 		RetentionMs:    c.LocalRetentionMs,
 		NowMs:          nowMs,
-		LogStart:       l.Start(),
+		LogStart:       l.LogStartOffset(),
 		HighWatermark:  d.high,
 		TotalBytes:     l.SizeBytes(),
 	}

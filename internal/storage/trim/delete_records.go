@@ -14,7 +14,7 @@ import (
 
 // DeleteRecords answers the request of that name. An offset of -1 stands for the high watermark.
 func DeleteRecords(l *locallog.Log, before int64) (start int64, err error) {
-	if l.Mirror().ReadOnly(l.Config()) {
+	if l.ReadOnly() {
 		return 0, l.Wrap(locallog.ErrMirrored)
 	}
 	if before == -1 {
@@ -37,7 +37,7 @@ func DeleteBefore(l *locallog.Log, before int64) (start int64, err error) {
 		err := fmt.Errorf("%w: %d, the high watermark is %d", locallog.ErrOffsetOutOfRange, before, high)
 		return 0, l.Wrap(err)
 	}
-	start = l.Start()
+	start = l.LogStartOffset()
 	if before <= min(start, l.Progress.DurableStart.Load()) {
 		return start, nil
 	}
@@ -106,7 +106,7 @@ func deletableBoundary(l *locallog.Log, start int64) (boundary int64, ok bool) {
 		return 0, false
 	case at > 0:
 		return list.All[at].BaseOffset, true
-	case at == 0 && start == l.End(): // the only segment goes, and its successor begins there
+	case at == 0 && start == l.LogEndOffset(): // the only segment goes, and its successor begins there
 		return start, true
 	}
 	return 0, false

@@ -20,7 +20,7 @@ func Lost(l *locallog.Log) (checkpoint.Lost, error) {
 
 func readLost(edit locallog.Edit) (checkpoint.Lost, error) {
 	l := edit.Log()
-	lost, err := checkpoint.ReadLost(l.Env.FS, l.Path(), l.Start())
+	lost, err := checkpoint.ReadLost(l.Env.FS, l.Path(), l.LogStartOffset())
 	if err != nil {
 		return lost, l.Wrap(locallog.StorageError(err))
 	}
@@ -60,7 +60,7 @@ func deleteLost(l *locallog.Log, before int64) error {
 	if err != nil {
 		return err
 	}
-	if wanted := lost.Wanted(l.Start()); len(wanted) == 0 || before <= wanted[0].From {
+	if wanted := lost.Wanted(l.LogStartOffset()); len(wanted) == 0 || before <= wanted[0].From {
 		return nil
 	}
 	lost.DeletedTo = before

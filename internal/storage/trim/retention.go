@@ -78,7 +78,7 @@ func rulesOf(l *locallog.Log, nowMs int64, startOnly bool) retention.Rules {
 		RetentionMs:    c.RetentionMs,
 		StartOnly:      startOnly,
 		NowMs:          nowMs,
-		LogStart:       l.Start(),
+		LogStart:       l.LogStartOffset(),
 		HighWatermark:  l.HighWatermark(),
 		TotalBytes:     l.SizeBytes(),
 	}
@@ -99,7 +99,7 @@ func expireRemote(edit locallog.Edit, nowMs int64, startOnly bool) (found, left 
 	case c.DeleteRemote && !c.RemoteStorage && !startOnly:
 		count, start, reason = total, localStart, "remote.log.delete.on.disable"
 	case list.Lost() != nil:
-		return l.Start() >= localStart, false
+		return l.LogStartOffset() >= localStart, false
 	case count == 0:
 		return false, true
 	}
@@ -128,7 +128,7 @@ func expireLocal(edit locallog.Edit, nowMs int64, startOnly bool) (found bool, e
 		edit.AdvanceStart(all[len(e.segments)].BaseOffset)
 	}
 	l.Logger().Info("segments deleted", "segments", len(e.segments), "bytes", locallog.SizeOf(e.segments),
-		"logStartOffset", l.Start(), "reason", e.reason)
+		"logStartOffset", l.LogStartOffset(), "reason", e.reason)
 	return true, nil
 }
 
@@ -186,7 +186,7 @@ func deleteBelowStart(l *locallog.Log) error {
 		return err
 	}
 	all, count := l.Segments().All, 0
-	for count+1 < len(all) && all[count+1].BaseOffset <= l.Start() &&
+	for count+1 < len(all) && all[count+1].BaseOffset <= l.LogStartOffset() &&
 		all[count].EndOffset.Load() <= l.Synced() {
 		count++
 	}
@@ -212,7 +212,7 @@ func dropRemoteBelowStart(edit locallog.Edit) error {
 	if list == nil || len(local) == 0 {
 		return nil
 	}
-	file, changed := list.Trimmed(l.Start(), local[0].BaseOffset)
+	file, changed := list.Trimmed(l.LogStartOffset(), local[0].BaseOffset)
 	if !changed {
 		return nil
 	}

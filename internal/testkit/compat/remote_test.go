@@ -52,8 +52,8 @@ func TestReleasesLeaveRemoteSegmentsAlone(t *testing.T) {
 
 			s := value(logstore.Open(t.Context(), logstore.Options{Dirs: []string{data}, BrokerID: 1}))(t)
 			defer func() { testutil.Must(t, s.Close(t.Context())) }()
-			if p := s.Get("orders", 0); p.LogStartOffset() >= first.Next || p.Tiers().RemoteSegments != 1 {
-				t.Errorf("the log starts at %d, with %+v", p.LogStartOffset(), p.Tiers())
+			if p := s.Get("orders", 0); p.LogStartOffset() >= first.Next || p.Tier.Tiers().RemoteSegments != 1 {
+				t.Errorf("the log starts at %d, with %+v", p.LogStartOffset(), p.Tier.Tiers())
 			}
 		})
 	}

@@ -76,10 +76,10 @@ func TestSkipDamagedWithRemoteSegments(t *testing.T) {
 		x.dir = o.LogDirs[0]
 		x.run(Repair, Options{})
 		s, p := openStore(t, x.dir, -1)
-		if p.LogStartOffset() != 0 || p.LogEndOffset() != x.end || p.LastStableOffset() != x.end || p.Tiers().LocalStartOffset == 0 || p.RemoteLost() != nil {
-			t.Errorf("without segment %d, the log has %d to %d, %+v, %v", missing, p.LogStartOffset(), p.LogEndOffset(), p.Tiers(), p.RemoteLost())
+		if p.LogStartOffset() != 0 || p.LogEndOffset() != x.end || p.LastStableOffset() != x.end || p.Tier.Tiers().LocalStartOffset == 0 || p.Remote().Lost() != nil {
+			t.Errorf("without segment %d, the log has %d to %d, %+v, %v", missing, p.LogStartOffset(), p.LogEndOffset(), p.Tier.Tiers(), p.Remote().Lost())
 		}
-		remote := x.partition.Segments[missing].Base < p.Tiers().LocalStartOffset
+		remote := x.partition.Segments[missing].Base < p.Tier.Tiers().LocalStartOffset
 		testutil.Must(t, s.Close(t.Context()))
 		_, err = backup.Take(t.Context(), o)
 		if remote != (err != nil) || remote && !strings.Contains(err.Error(), "the newest cut cannot be restored") {

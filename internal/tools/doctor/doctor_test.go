@@ -42,7 +42,7 @@ func openStore(t *testing.T, dir string, journalBytes int64) (*logstore.Store, *
 
 func appendBatch(t *testing.T, p *logstore.Partition, b []byte, origin logstore.Origin) {
 	t.Helper()
-	r, err := p.Append(b, logstore.AppendOptions{LeaderEpoch: p.LeaderEpoch(), Origin: origin})
+	r, err := p.AppendRecords(b, logstore.AppendOptions{LeaderEpoch: p.LeaderEpoch(), Origin: origin})
 	testutil.Must(t, err)
 	done := make(chan error, 1)
 	p.WhenCommitted(&logstore.Waiter{Offset: r.LastOffset + 1, Done: func(_ *logstore.Waiter, err error) { done <- err }})
@@ -87,11 +87,16 @@ func readCommitted(t *testing.T, dir string) (offsets []int64, end int64) {
 	if end = p.LogEndOffset(); p.LastStableOffset() != end {
 		t.Fatalf("the last stable offset is %d, the log ends at %d", p.LastStableOffset(), end)
 	}
-	pending, err := p.AbortedTransactions(0, end, nil)
+	pending, err := p.Reader().Aborted(nil, 0, end, nil)
 	testutil.Must(t, err)
 	aborted := map[int64]bool{}
 	for next := p.LogStartOffset(); next < end; {
-		slice, err := p.Read(next, 1, true, logstore.ReadCommitted)
+		slice, err := p.Reader().Read(logstore.ReadRequest{
+			Offset:      next,
+			MaxBytes:    1,
+			MinOneBatch: true,
+			Isolation:   logstore.ReadCommitted,
+		})
 		testutil.Must(t, err)
 		v := make(batch.View, slice.Len)
 		_, err = syscall.Pread(slice.FD, v, slice.Offset)

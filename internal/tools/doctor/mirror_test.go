@@ -49,14 +49,14 @@ func sourceBatches(t *testing.T) (all []byte) {
 func mirroredDirs(t *testing.T, promote bool) map[string]string {
 	dir := testutil.MemoryDir(t)
 	s, p := openStore(t, dir, -1)
-	config := p.Config()
+	config := *p.Config()
 	config.MirrorFollowing = true
 	p.SetConfig(config)
-	testutil.Must(t, p.Follow("source", [16]byte{9}, 0))
-	testutil.Must(t, p.AppendCopied(0, sourceBatches(t)))
-	testutil.Must(t, p.NoteCaughtUp(1)) // it syncs the log
+	testutil.Must(t, p.Mirrored().Follow("source", [16]byte{9}, 0))
+	testutil.Must(t, p.Mirrored().Append(0, sourceBatches(t)))
+	testutil.Must(t, p.Mirrored().NoteProgress(1, false, nil)) // it syncs the log
 	if promote {
-		testutil.Must(t, p.Promote())
+		testutil.Must(t, p.Mirrored().Promote())
 	}
 	var killed string
 	testutil.Eventually(t, func() error { // a file of a sealed segment may be renamed meanwhile
@@ -103,8 +103,8 @@ func TestMirroredPartitionIsSound(t *testing.T) {
 				s, p := openStore(t, dir, -1)
 				defer func() { testutil.Must(t, s.Close(t.Context())) }()
 				got := [2]int64{p.LastStableOffset(), p.LogEndOffset()}
-				if got != want || string(p.Mirror().Phase) != phase {
-					t.Errorf("the last stable offset and the end are %v, want %v; %+v", got, want, p.Mirror())
+				if got != want || string(p.Mirror().File.Phase) != phase {
+					t.Errorf("the last stable offset and the end are %v, want %v; %+v", got, want, p.Mirror().File)
 				}
 			})
 		}
@@ -155,9 +155,9 @@ func repairCopy(t *testing.T, original, dir string) (stopped bool) {
 	t.Helper()
 	report := repair(t, dir)
 	s, p := openStore(t, dir, -1)
-	end, m := p.LogEndOffset(), p.Mirror()
-	if end > 73 || !m.Following() || p.RecordEpoch() > 2 {
-		t.Errorf("the log ends at %d in epoch %d; %+v", end, p.RecordEpoch(), m)
+	end, m := p.LogEndOffset(), p.Mirror().File
+	if end > 73 || !m.Following() || p.Mirrored().RecordEpoch() > 2 {
+		t.Errorf("the log ends at %d in epoch %d; %+v", end, p.Mirrored().RecordEpoch(), m)
 	}
 	testutil.Must(t, s.Close(t.Context()))
 
@@ -246,9 +246,9 @@ func TestCopyThatIsRepairedFromABackupGoesOn(t *testing.T) {
 		repairFromBackup(t, dir, false)
 		s, p := openStore(t, dir, -1)
 		defer func() { testutil.Must(t, s.Close(t.Context())) }()
-		if p.LastStableOffset() != 30 || p.LogEndOffset() != 73 || p.RecordEpoch() != 2 {
+		if p.LastStableOffset() != 30 || p.LogEndOffset() != 73 || p.Mirrored().RecordEpoch() != 2 {
 			t.Errorf("the log is stable up to %d, and ends at %d in epoch %d",
-				p.LastStableOffset(), p.LogEndOffset(), p.RecordEpoch())
+				p.LastStableOffset(), p.LogEndOffset(), p.Mirrored().RecordEpoch())
 		}
 	})
 }
