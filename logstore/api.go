@@ -36,7 +36,6 @@ type Options struct {
 	ProbeIntervalMs              int64   // how often a log directory is asked whether it takes writes; 0: limits.ProbeIntervalMs, but not InMemory; -1: never
 	MoveMaxBytesPerSecond        float64 // replica.alter.log.dirs.io.max.bytes.per.second; 0: no bound
 	InMemory                     bool    // dev mode: memfd files, nothing reaches a disk
-	DisableMappedAppends         bool    // Deprecated: it has no effect.
 	Cleaner                      CleanerOptions
 	Listener                     Listener
 	waves                        commit.Waves         // of tests
@@ -127,7 +126,6 @@ type AppendResult struct {
 	LogStartOffset  int64
 	Duplicate       bool // the batch was appended before; the offsets are the first append's
 	BeganCommit     bool // it woke the goroutine that commits
-	WantsRoom       bool // Deprecated: it is always false.
 
 	OpenCount int32 // of the partition at the append; a Waiter for these records needs it
 }

@@ -113,8 +113,7 @@ type VolumeLoad struct {
 	// them. The file system adds its own.
 	Bytes, Operations int64
 
-	Limit VolumeLimit // in the last second
-	// The total times for which each was the limit.
+	// The total times for which bytes or operations held the load back.
 	LimitedByBytes, LimitedByOperations time.Duration
 }
 
@@ -129,7 +128,6 @@ func (s *Store) VolumeLoads() []VolumeLoad {
 			BytesPerSecond:      estimate.BytesPerSecond,
 			Bytes:               usage.Bytes,
 			Operations:          usage.Operations,
-			Limit:               usage.Limit,
 			LimitedByBytes:      usage.LimitedByBytes,
 			LimitedByOperations: usage.LimitedByOperations,
 		}

@@ -183,7 +183,7 @@ func newStore(o Options) (*Store, error) {
 	s.clock = locallog.NewClock(o.Clock, o.Uptime)
 	s.logDirs = map[*locallog.LogDir]*logDir{}
 	s.fs = s.shareErrors(o.FS)
-	s.segments = segment.NewEnv(s.fs, s.logger, s.clock.Steady, &s.counters.LookupCounters, nil)
+	s.segments = segment.NewEnv(s.fs, s.logger, s.clock.Steady, &s.counters.LookupCounters)
 	s.segments.CountDamagedIn(&s.counters.ScrubDamagedSegments)
 	s.segments.OnColdRead(s.checkWriteBack)
 	s.initMemory()

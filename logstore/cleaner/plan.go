@@ -1,7 +1,5 @@
 package cleaner
 
-import "math"
-
 // Segment is what planning knows of one segment.
 type Segment struct {
 	BaseOffset       int64
@@ -77,14 +75,10 @@ func (l *Log) Plan() Plan {
 	return p
 }
 
-// Group cuts segments, the ones below endOffset, into runs that become one segment each
-// (Cleaner.groupSegmentsBySize). It returns the number of segments of each run.
-func Group(segments []Segment, maxBytes, maxIndexBytes int64) []int {
-	return GroupWithin(segments, maxBytes, maxIndexBytes, math.MaxInt64)
-}
-
-// GroupWithin is Group that also bounds the aborted transactions of a run, which are in memory together.
-func GroupWithin(segments []Segment, maxBytes, maxIndexBytes, maxAborted int64) []int {
+// Group cuts segments into runs that become one segment each (Cleaner.groupSegmentsBySize), and
+// returns the number of segments of each run. It also bounds the aborted transactions of a run,
+// which are in memory together.
+func Group(segments []Segment, maxBytes, maxIndexBytes, maxAborted int64) []int {
 	var groups []int
 	for i := 0; i < len(segments); {
 		first := segments[i]

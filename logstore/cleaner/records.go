@@ -119,7 +119,6 @@ func (r *Round) keep(v batch.View, x *keyScanner) bool {
 		return true
 	}
 	if horizon, ok := v.DeleteHorizonMs(); ok && r.NowMs >= horizon {
-		r.Stats.Tombstones++
 		return false
 	}
 	return true
@@ -150,7 +149,6 @@ func (r *Round) keepOpaque(v batch.View, err error) (same bool, _ error) {
 	}
 	// Consumers can read a batch that is only too large. Without a later tombstone, a deleted value in it would be valid again.
 	r.keepsTombstones = r.keepsTombstones || tooLarge(err)
-	r.Stats.Opaque++
 	r.out = append(r.out, v...)
 	return true, nil
 }

@@ -65,13 +65,10 @@ type Round struct {
 
 // Stats count what a round did.
 type Stats struct {
-	Keys                       int
-	RecordsRead, RecordsKept   int64
-	BytesRead, BytesWritten    int64
-	RecordsWithoutKey          int64 // dropped: the topic was not always compacted
-	AbortedDropped, EmptyKept  int64
-	Opaque                     int64 // batches that were kept because their records can't be read
-	MarkersDropped, Tombstones int64 // Tombstones: dropped
+	Keys                     int
+	RecordsRead, RecordsKept int64
+	BytesRead, BytesWritten  int64
+	RecordsWithoutKey        int64 // dropped: the topic was not always compacted
 }
 
 // BuildMap reads the records from offset from on and notes the newest offset of each key. end is where the round ends: the
@@ -297,7 +294,6 @@ func (r *Round) filter(v batch.View, lastOfGroup bool) (same bool, err error) {
 	}
 	keepEmpty := lastOfGroup || v.LastOffset()+1 == r.end || r.lastOfProducer(v)
 	if drop {
-		r.countDropped(v)
 		r.empty(v, keepEmpty)
 		return false, nil
 	}
@@ -330,18 +326,9 @@ func (r *Round) filter(v batch.View, lastOfGroup bool) (same bool, err error) {
 	return false, nil
 }
 
-func (r *Round) countDropped(v batch.View) {
-	if v.IsControl() {
-		r.Stats.MarkersDropped++
-	} else {
-		r.Stats.AbortedDropped += int64(v.RecordCount())
-	}
-}
-
 func (r *Round) empty(v batch.View, keep bool) {
 	if keep {
 		r.out = batch.AppendEmpty(r.out, v)
-		r.Stats.EmptyKept++
 	}
 }
 

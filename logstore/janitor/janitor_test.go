@@ -20,7 +20,7 @@ func TestChores(t *testing.T) {
 		upMs := func() int64 { return time.Since(begun).Milliseconds() }
 		var did []string
 		note := func(what string) { did = append(did, fmt.Sprint(upMs(), " ", what)) }
-		env := segment.NewEnv(vfs.NewMem(), slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters), nil)
+		env := segment.NewEnv(vfs.NewMem(), slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters))
 		j := New(env, Chores[int]{
 			WriteOut:   func(p int) { note(fmt.Sprint("write out ", p)) },
 			MakeSpare:  func(p int) { note(fmt.Sprint("spare ", p)) },
@@ -73,7 +73,7 @@ func TestLongCheckpointDelaysNoOtherChore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		began, written := make(chan struct{}), make(chan int)
-		env := segment.NewEnv(vfs.NewMem(), slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters), nil)
+		env := segment.NewEnv(vfs.NewMem(), slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters))
 		got := 0
 		j := New(env, Chores[int]{
 			WriteOut: func(p int) { written <- p },

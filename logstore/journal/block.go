@@ -102,14 +102,11 @@ func (b *Block) reserve(n int) {
 	b.b = larger[:copy(larger, b.b)]
 }
 
-// Mark is a state of a block to go back to.
-type Mark struct{ bytes, entries int }
+// Mark is a position between the entries of a block.
+type Mark struct{ bytes int }
 
-// Mark is the state now.
-func (b *Block) Mark() Mark { return Mark{len(b.b), b.entries} }
-
-// Rewind takes back what was added since.
-func (b *Block) Rewind(to Mark) { b.b, b.entries, b.checksumAt = b.b[:to.bytes], to.entries, 0 }
+// Mark returns the position behind the last entry.
+func (b *Block) Mark() Mark { return Mark{len(b.b)} }
 
 // Between returns the entries that were added between two marks, until the next Add. Each ends with
 // the bytes that its Add has returned, which may thus be filled later and by several goroutines.

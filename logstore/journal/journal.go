@@ -25,8 +25,6 @@ type Journal struct {
 	sequence uint64 // of the last block
 	halves   [2]half
 	active   int
-	// switchedMs is the time of the last Switch.
-	switchedMs int64
 }
 
 type half struct {

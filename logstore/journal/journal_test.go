@@ -47,7 +47,7 @@ func put(t testing.TB, j *Journal, position int64, data string) {
 	e := Entry{Topic: "t", TopicID: [16]byte{1}, Position: position, EndOffset: position + 1}
 	copy(b.Add(&e, len(data)), data)
 	if j.Room() < b.Len() {
-		j.Switch(0)
+		j.Turn()
 	}
 	if err := j.Write(&b); err != nil {
 		t.Fatal(err)
@@ -162,7 +162,7 @@ func TestTornBlock(t *testing.T) {
 			put(t, j, int64(n*2*Alignment), long(c))
 		}
 		var clone *vfs.Mem
-		j.Switch(0)
+		j.Turn()
 		j.halves[0].file = &stopping{j.halves[0].file, func() {
 			var err error
 			if clone, err = m.Clone(func(n int) int { return min(picked, n-1) }); err != nil {
@@ -208,9 +208,6 @@ func TestForgottenAndForeign(t *testing.T) {
 	b.Reset()
 	b.Add(&Entry{Topic: "t", TopicID: [16]byte{1}, BaseOffset: 1, Forget: true}, 0)
 	copy(b.Add(&Entry{Topic: "t", TopicID: [16]byte{2}, EndOffset: 9}, 5), "other")
-	before := b.Mark()
-	b.Add(&Entry{Topic: "t", TopicID: [16]byte{1}, EndOffset: 9}, 5)
-	b.Rewind(before)
 	copy(b.Add(&Entry{Topic: "t", TopicID: [16]byte{1}, BaseOffset: 40, EndOffset: 41}, 4), "lost")
 	if b.Entries() != 3 {
 		t.Fatalf("%d entries", b.Entries())
@@ -229,7 +226,7 @@ func TestGrow(t *testing.T) {
 	makeLog(t, m, 0)
 	j := made(t, m, Alignment)
 	put(t, j, 0, "a")
-	if err := j.Grow(1, 3*Alignment, nil); err != nil {
+	if err := j.grow(1, 2*Alignment); err != nil {
 		t.Fatal(err)
 	}
 	for i, text := range []string{"b", "c", "d"} {
@@ -262,7 +259,7 @@ func TestGrowOnFullDisk(t *testing.T) {
 	j := made(t, m, Alignment)
 	file := j.halves[1].file
 	j.halves[1].file = &full{file, zeroBytes + 5}
-	if err := j.Grow(1, 2*zeroBytes, nil); !errors.Is(err, syscall.ENOSPC) {
+	if err := j.grow(1, 2*zeroBytes-Alignment); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
 	if size, err := file.Size(); err != nil || size != Alignment || j.Size(1) != Alignment {
@@ -347,7 +344,7 @@ func TestThroughThePageCache(t *testing.T) {
 		m := disk(t)
 		makeLog(t, m, 0)
 		j := made(t, &indirect{m, late}, 2*Alignment)
-		if err := j.Grow(1, 4*Alignment, nil); err != nil {
+		if err := j.grow(1, 2*Alignment); err != nil {
 			t.Fatal(err)
 		}
 		put(t, j, 0, "a")
@@ -392,35 +389,7 @@ func TestLinked(t *testing.T) {
 		if linked, err := j.Linked(); linked != want || err != nil {
 			t.Errorf("half %d: %v, %v; want %v", j.Active(), linked, err, want)
 		}
-		j.Switch(0)
-	}
-}
-
-// flushed is a file that notes the most that one sync had to make durable.
-type flushed struct {
-	vfs.File
-	pending, most int
-}
-
-func (f *flushed) WriteAt(b []byte, at int64) (int, error) {
-	f.pending += len(b)
-	return f.File.WriteAt(b, at)
-}
-
-func (f *flushed) Datasync() error {
-	f.pending, f.most = 0, max(f.most, f.pending)
-	return f.File.Datasync()
-}
-
-func TestGrowSyncsPieceByPiece(t *testing.T) {
-	t.Parallel()
-	for hurry, want := range map[bool]int{false: zeroBytes, true: 3 * zeroBytes} {
-		j := made(t, disk(t), Alignment)
-		f := &flushed{File: j.halves[1].file}
-		j.halves[1].file = f
-		if err := j.Grow(1, Alignment+3*zeroBytes, func() bool { return hurry }); err != nil || f.most != want || f.pending != 0 {
-			t.Errorf("hurry %t: %d bytes in one sync, want %d; %d unsynced; %v", hurry, f.most, want, f.pending, err)
-		}
+		j.Turn()
 	}
 }
 

@@ -34,7 +34,7 @@ func TestSealedJournalStaysWithinItsMemory(t *testing.T) {
 
 	share := budget.NewShare("", 1<<20)
 	before := liveheap.Bytes()
-	c, err := ReadSealedWithin(vfs.OS, disk(t), path, listed, share) // the cache knows no journal
+	c, err := ReadSealed(vfs.OS, disk(t), path, listed, share) // the cache knows no journal
 	testutil.Must(t, err)
 	entryBytes := (liveheap.Bytes() - before - share.UsedBytes()) / (blocks * partitions)
 	t.Logf("%d bytes for each entry", entryBytes)
@@ -46,8 +46,8 @@ func TestSealedJournalStaysWithinItsMemory(t *testing.T) {
 		t.Fatalf("%d runs: %v", len(runs), err)
 	}
 
-	j.Switch(0)
-	j.Switch(0)
+	j.Turn()
+	j.Turn()
 	for range blocks / 4 {
 		testutil.Must(t, j.Write(&b))
 	}

@@ -19,25 +19,21 @@ import (
 // no longer has an entry.
 var ErrChanged = errors.New("the commit journal changed while it was read")
 
+// IndexSealed is ReadSealed that keeps no records in memory.
+func IndexSealed(fsys vfs.FS, dir string, listed []vfs.Entry) (*Contents, error) {
+	return ReadSealed(fsys, nil, dir, listed, budget.NewShare("", 0))
+}
+
 // ReadSealed reads the journal of a directory whose owner may still write, reuse or remove it. listed
-// are the directory's entries. The result keeps all bytes in memory and needs no Close. It is nil if
-// there is no journal.
+// are the directory's entries. The result needs no Close. It is nil if there is no journal.
 //
 // A half is overwritten only after its records were synced in their logs. So logs that are read after
 // this call hold every acknowledged record that the result lacks.
-func ReadSealed(fsys vfs.FS, dir string, listed []vfs.Entry) (*Contents, error) {
-	return ReadSealedWithin(fsys, nil, dir, listed, nil)
-}
-
-// IndexSealed is ReadSealedWithin that keeps no records in memory.
-func IndexSealed(fsys vfs.FS, dir string, listed []vfs.Entry) (*Contents, error) {
-	return ReadSealedWithin(fsys, nil, dir, listed, budget.NewShare("", 0))
-}
-
-// ReadSealedWithin is ReadSealed that keeps only the bytes that fit memory. They return to it when
-// the result is garbage collected. The methods of Partition read the others again, and fail with
-// ErrChanged if those are gone. They try cached first, a view of fsys that may be stale or nil.
-func ReadSealedWithin(fsys, cached vfs.FS, dir string, listed []vfs.Entry,
+//
+// It keeps the bytes that fit memory, or all if that is nil. They return to it when the result is
+// garbage collected. The methods of Partition read the others again, and fail with ErrChanged if
+// those are gone. They try cached first, a view of fsys that may be stale or nil.
+func ReadSealed(fsys, cached vfs.FS, dir string, listed []vfs.Entry,
 	memory *budget.Share) (*Contents, error) {
 	r := &retainingFS{FS: fsys, cached: cached, listed: listed, memory: memory}
 	c, err := Load(r, dir, math.MaxUint64)

@@ -121,24 +121,6 @@ func IsSetAside(name string) bool {
 	return damaged || strings.HasPrefix(suffix, SwapSuffix+".") && strings.HasSuffix(suffix, DamagedSuffix)
 }
 
-// ParseTermFile splits the name of a segment's file with a leader's term in it, <base offset>.<term>.log; the term of a name
-// without one is 0.
-func ParseTermFile(name string) (baseOffset int64, term int32, suffix string, ok bool) {
-	baseOffset, suffix, ok = ParseSegmentFile(name)
-	if !ok {
-		return 0, 0, "", false
-	}
-	digits, rest, found := strings.Cut(suffix[1:], ".")
-	if !found {
-		return baseOffset, 0, suffix, true
-	}
-	n, err := strconv.ParseInt(digits, 10, 32)
-	if err != nil || n <= 0 || strconv.FormatInt(n, 10) != digits {
-		return baseOffset, 0, suffix, true
-	}
-	return baseOffset, int32(n), "." + rest, true
-}
-
 // PartitionDir is the name of a partition's directory.
 func PartitionDir(topic string, partition int32) string {
 	return topic + "-" + strconv.Itoa(int(partition))

@@ -65,16 +65,12 @@ func pages(mem []byte) (start uintptr, length int) {
 	return start - uintptr(in), len(mem) + in
 }
 
-// Populate brings them into memory and into this process' page table, and has the processor read of each page, so that who sends them finds
-// them at hand; it blocks, so never call it on an event loop.
+// Load brings a range of a file into memory and into the page table, and reads from each page, so
+// that sending it does not wait. It returns an error if some of the bytes cannot be read. It blocks,
+// so never call it on an event loop.
 //
-// Between its steps it offers the processor to whoever waits for it. A thread that is woken behind one that computes, also in a system call, gets the
-// processor at the scheduler's next tick, up to 4 ms later.
-func Populate(fd int, offset int64, length int, mem []byte) {
-	_ = Load(fd, offset, length, mem) // what fails here fails again, and is reported, when the bytes are sent
-}
-
-// Load is Populate, and returns an error if some of the bytes cannot be read.
+// Between its steps it offers the processor to other threads. One that is woken behind a thread that
+// computes, also in a system call, runs only at the scheduler's next tick, up to 4 ms later.
 func Load(fd int, offset int64, length int, mem []byte) error {
 	if length == 0 || mem != nil && populateMap(mem) {
 		return nil

@@ -136,31 +136,6 @@ func ValidPrefix(b []byte, from, limit int64) (n int, last batch.View, err error
 	return n, last, nil
 }
 
-// EndOffset is the offset behind the last batch of a file.
-func EndOffset(fsys vfs.FS, name string) (end int64, err error) {
-	f, err := fsys.OpenFile(name, vfs.ReadOnly)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = f.Close() }() // only read from
-	size, err := f.Size()
-	if err != nil {
-		return 0, err
-	}
-	sc := Scanner{File: f, Size: size, HeadersOnly: true}
-	defer sc.Close()
-	for {
-		v, at, err := sc.Next()
-		if err != nil {
-			return 0, fmt.Errorf("at %d: %w", at, err)
-		}
-		if v == nil {
-			return end, nil
-		}
-		end = v.LastOffset() + 1
-	}
-}
-
 // NamesBatch says whether there is a batch at the position that an index names for an offset: one that begins at or before it.
 func NamesBatch(f vfs.File, base, size, at, offset int64) error {
 	sc := Scanner{File: f, At: at, Size: size, HeadersOnly: true}

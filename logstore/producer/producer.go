@@ -95,7 +95,6 @@ type transaction struct {
 	producerID int64
 	first      Position
 	lastOffset int64
-	aborted    bool
 }
 
 // Position is an offset and where its batch stands.
@@ -285,7 +284,7 @@ func (s *States) applyTo(e *entry, v batch.View, m Marker, at Position, nowMs in
 		}
 		if m.valid {
 			e.coordinatorEpoch = m.coordinatorEpoch
-			s.end(v.ProducerID(), e, v.LastOffset(), !m.commit)
+			s.end(v.ProducerID(), e, v.LastOffset())
 		}
 		return
 	}
@@ -301,14 +300,14 @@ func (s *States) applyTo(e *entry, v batch.View, m Marker, at Position, nowMs in
 }
 
 // end closes the producer's transaction at the marker's offset.
-func (s *States) end(producerID int64, e *entry, markerOffset int64, aborted bool) {
+func (s *States) end(producerID int64, e *entry, markerOffset int64) {
 	if e.txnFirstOffset < 0 {
 		return
 	}
 	e.txnFirstOffset = -1
 	for i := range s.transactions {
 		if t := &s.transactions[i]; t.producerID == producerID && t.lastOffset < 0 {
-			t.lastOffset, t.aborted = markerOffset, aborted
+			t.lastOffset = markerOffset
 			return
 		}
 	}

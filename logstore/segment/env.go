@@ -66,13 +66,12 @@ type Env struct {
 
 // LookupCounters count what should be rare, for what it does.
 type LookupCounters struct {
-	WindowAsks         atomic.Int64 // Deprecated: it stays 0.
 	TimeLookupBatches  atomic.Int64 // batches decoded to answer a lookup by time
 	UndecodableBatches atomic.Int64 // batches that a lookup by time passed over because their records can't be decoded
 }
 
 // NewEnv is the environment of a store that is being made. lookups may be read at any time. The last argument is ignored.
-func NewEnv(fsys vfs.FS, logger *slog.Logger, clock func() time.Time, lookups *LookupCounters, _ *WindowRules) *Env {
+func NewEnv(fsys vfs.FS, logger *slog.Logger, clock func() time.Time, lookups *LookupCounters) *Env {
 	e := &Env{Reclaim: reclaim.New(fsys, logger), fs: fsys, logger: logger, clock: clock, lookups: lookups}
 	e.rebuilt, e.maxMaps, e.devices = make(chan struct{}, 1), mapBudget(), map[uint64]bool{}
 	e.dead.wake = make(chan struct{}, 1)

@@ -18,7 +18,7 @@ import (
 
 // sparseSegments returns active segments of zeros, whose mappings may take limitBytes.
 func sparseSegments(t *testing.T, count, sizeBytes, limitBytes int64) (*Env, *List) {
-	env := NewEnv(vfs.OS, slog.New(slog.DiscardHandler), time.Now, new(LookupCounters), nil)
+	env := NewEnv(vfs.OS, slog.New(slog.DiscardHandler), time.Now, new(LookupCounters))
 	env.CountMapsIn(budget.NewShare("", limitBytes))
 	dir, list := testutil.MemoryDir(t), new(List)
 	for i := range count {

@@ -23,16 +23,6 @@ type Lookup struct {
 	MaxRecordBytes int32
 }
 
-// FirstSince is Lookup.FirstSince without a limit on records.
-func (g *Segment) FirstSince(ctx context.Context, timestampMs, start, limit int64) (none TimestampOffset, ok bool, err error) {
-	return Lookup{Segment: g}.FirstSince(ctx, timestampMs, start, limit)
-}
-
-// Newest is Lookup.Newest without a limit on records.
-func (g *Segment) Newest(ctx context.Context, largest, largestAt, start, limit, floor int64) (best TimestampOffset, ok bool, err error) {
-	return Lookup{Segment: g}.Newest(ctx, largest, largestAt, start, limit, floor)
-}
-
 // FirstSince searches the segment for the first record at or after timestampMs in [start, limit). The caller holds a
 // reference.
 func (g Lookup) FirstSince(ctx context.Context, timestampMs, start, limit int64) (none TimestampOffset, ok bool, err error) {

@@ -260,7 +260,7 @@ func TestRecordsInAnotherMachinesJournal(t *testing.T) {
 		if j.Room() == 0 { // the half that is begun again was written back
 			f.append("orders-0", 3, batches(written, max(written, end-4)))
 			written = max(written, end-4)
-			j.Switch(0)
+			j.Turn()
 		}
 		var b journal.Block
 		b.Reset()

@@ -143,7 +143,7 @@ func groupBelow(held []*segment.Segment, end int64, c *locallog.Config, maxAbort
 		})
 	}
 	maxIndexBytes := int64(max(c.SegmentIndexBytes, 16))
-	return cleaner.GroupWithin(planned, int64(c.SegmentBytes), maxIndexBytes, maxAborted), nil
+	return cleaner.Group(planned, int64(c.SegmentBytes), maxIndexBytes, maxAborted), nil
 }
 
 // cleanGroup writes what is left of a group as one segment, and puts that in the group's place.

@@ -55,7 +55,7 @@ func newLog(t *testing.T) *testLog {
 	if err := fsys.MkdirAll("/t-0"); err != nil {
 		t.Fatal(err)
 	}
-	env := segment.NewEnv(fsys, slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters), nil)
+	env := segment.NewEnv(fsys, slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters))
 	g := segment.NewActive(env, "/t-0", 0, 0)
 	f, err := fsys.OpenFile(g.Path(layout.LogSuffix), vfs.Create)
 	if err != nil {

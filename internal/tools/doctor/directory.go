@@ -162,7 +162,7 @@ func (r *run) readLogDir(s *survey, d *logDir) []vfs.Entry {
 		s.failed(kindRead, d.path, "", err, nil)
 	}
 	var journalErr error
-	d.state.Journal, journalErr = journal.ReadSealed(r.fs, d.path, entries)
+	d.state.Journal, journalErr = journal.ReadSealed(r.fs, nil, d.path, entries, nil)
 	for _, e := range entries {
 		p := &partition{dir: d, path: filepath.Join(d.path, e.Name)}
 		d.usedByKafka = d.usedByKafka || e.Name == layout.HighWatermarkName

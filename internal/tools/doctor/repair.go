@@ -236,7 +236,7 @@ func (r *run) removeForeignJournal(d *logDir) error {
 	}
 	entries, err := r.fs.List(d.path)
 	if err == nil {
-		d.state.Journal, err = journal.ReadSealed(r.fs, d.path, entries)
+		d.state.Journal, err = journal.ReadSealed(r.fs, nil, d.path, entries, nil)
 	}
 	return err
 }

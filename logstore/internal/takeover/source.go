@@ -108,7 +108,7 @@ func (s *Source) readState(outdated *volume.State) (*volume.State, error) {
 		}
 		// The inventory counts records that only the journal has, so it must not be the newer of the two.
 		state = volume.ReadCheckpoints(s.fs, s.logger, s.dir)
-		state.Journal, err = journal.ReadSealedWithin(s.fs, s.cached, s.dir, entries, s.memory)
+		state.Journal, err = journal.ReadSealed(s.fs, s.cached, s.dir, entries, s.memory)
 		if !errors.Is(err, journal.ErrChanged) && !uncached.IsAbsent(err) {
 			break
 		}
