@@ -63,7 +63,7 @@ func (d *decoders) acquire() { d.busy <- struct{}{} }
 func (d *decoders) release() { <-d.busy }
 
 // validateInline validates the compressed batches of a small request without waiting. It returns
-// false as soon as they exceed their budget. Uncompressed batches are validated by their append.
+// false as soon as they exceed their budget. Uncompressed batches are left to appendBatch.
 func (o *produceOperation) validateInline() bool {
 	if o.compressedBytes > validateInlineBytes {
 		return false
@@ -80,18 +80,18 @@ func (o *produceOperation) validateInline() bool {
 // validate checks a compressed batch, unless that has been done. It returns false if the batch
 // exceeds the budget of an event loop.
 func (o *produceOperation) validate(p *producePartition) bool {
-	if p.checks.validated || p.checks.invalid != nil {
+	if !p.needsCheck() || len(p.batch) < batch.HeaderBytes || batch.View(p.batch).Compression() == batch.None {
 		return true
 	}
-	if len(p.batch) < batch.HeaderBytes || batch.View(p.batch).Compression() == batch.None {
-		return true
-	}
-	err := p.state.Log.Validate(p.batch, &o.budget)
-	if errors.Is(err, batch.ErrOverBudget) {
+	checked, err := p.state.Log.Validator().Check(p.batch, logstore.OriginClient, &o.budget)
+	switch {
+	case err == nil:
+		p.checked = checked
+	case errors.Is(err, batch.ErrOverBudget):
 		return false
+	default:
+		p.invalid = o.limitRecordErrors(err)
 	}
-	p.checks.validated = err == nil
-	p.checks.invalid = o.limitRecordErrors(err)
 	return true
 }
 
@@ -146,32 +146,31 @@ func (o *produceOperation) decodeTurn(from int) (next int, recoded *produceParti
 // there is a new batch to append at once. One that may have to wait for a coordinator is charged to
 // the memory for requests instead.
 func (o *produceOperation) decode(p *producePartition) (appendNow bool) {
-	if p.checks.invalid != nil || len(p.batch) < batch.HeaderBytes || !p.state.Log.WantsRecode(p.batch) {
+	if p.invalid != nil || len(p.batch) < batch.HeaderBytes || !p.state.Log.Validator().WantsRecode(p.batch) {
 		o.validate(p)
 		return false
 	}
 	waitingBytes, memory := &o.broker.data.decoders.waitingBytes, o.broker.memory.Requests
-	if o.verify && waitingBytes.Load() > memory.LimitBytes()/recodedWaitingPart {
-		p.checks.invalid = &logstore.RejectedError{
+	if o.options.Verify && waitingBytes.Load() > memory.LimitBytes()/recodedWaitingPart {
+		p.invalid = &logstore.RejectedError{
 			Cause:   kerr.RequestTimedOut,
 			Message: "too many recoded batches wait for their transaction coordinator; try again",
 		}
 		return false
 	}
 	buffer := bufpool.Get(len(p.batch))
-	recoded, err := p.state.Log.RecodeWithin(buffer.B[:0], p.batch, &o.budget)
+	recoded, err := p.state.Log.Validator().Recode(buffer.B[:0], p.batch, &o.budget)
 	o.budget.LeftBytes -= len(p.batch)
 	if err != nil {
 		buffer.Release()
-		p.checks.invalid = o.limitRecordErrors(err)
+		p.invalid = o.limitRecordErrors(err)
 		return false
 	}
-	p.batch, p.recodeBuffer = recoded, buffer
-	p.checks.stamped, p.checks.validated = true, true
-	if !o.verify {
+	p.batch, p.checked, p.recodeBuffer = recoded.Records, recoded, buffer
+	if !o.options.Verify {
 		return true
 	}
-	p.waitingBytes = cap(recoded)
+	p.waitingBytes = cap(recoded.Records)
 	waitingBytes.Add(int64(p.waitingBytes))
 	memory.Take(int64(p.waitingBytes))
 	return false
@@ -185,5 +184,6 @@ func (o *produceOperation) releaseBatch(p *producePartition) {
 		o.broker.memory.Requests.Release(int64(p.waitingBytes))
 		p.recodeBuffer, p.waitingBytes = nil, 0
 	}
-	p.batch, p.checks = nil, batchChecks{}
+	p.batch, p.checked.Records, p.invalid = nil, nil, nil
+	p.guard, p.unverified = 0, false
 }

@@ -30,19 +30,13 @@ const (
 // start appends the request or queues it. It runs on the connection's event loop.
 func (o *produceOperation) start(c *connection) {
 	o.connection, o.lone = c, c.isLone(len(o.partitions))
-	o.awaitsMove = o.namesMovingPartition()
-	if !o.awaitsMove {
-		// This also runs for a request that will wait, in parallel with the appends before it.
-		o.prepare()
-	}
 	if !o.mustQueue() && c.produces.Empty() {
 		if o.appendOnLoop(c) {
 			o.appended()
 			return
 		}
 		if o.onlyUnverifiedLeft() {
-			// The coordinator works while the queue's goroutine starts.
-			o.verification = o.askCoordinator()
+			o.askCoordinator() // it works while the queue's goroutine starts
 		}
 	}
 	o.backlogBytes = int32(o.request.FrameBytes())
@@ -54,7 +48,7 @@ func (o *produceOperation) start(c *connection) {
 // mustQueue reports whether the request is known to wait before any append has been tried.
 func (o *produceOperation) mustQueue() bool {
 	// Verification takes a partition's lock, whose holder may be waiting for one of the volumes.
-	return o.awaitsMove || o.needsDecoder || o.verify && o.broker.data.severalVolumes
+	return o.phase != produceAppending || o.options.Verify && o.broker.data.severalVolumes
 }
 
 // appendOnLoop appends the batches that need no wait, and reports whether those were all.
@@ -62,11 +56,11 @@ func (o *produceOperation) appendOnLoop(c *connection) bool {
 	if c.inFrame {
 		o.deferWakes(&c.wakes)
 		o.inFrameOf = c.conn
-		o.pipelined = c.conn != nil && c.pipelining.next(c.conn.InFlight())
+		o.options.Pipelined = c.conn != nil && c.pipelining.next(c.conn.InFlight())
 	}
-	o.onLoop = true
+	o.options.NoWait = true
 	complete := o.appendBatches()
-	o.inFrameOf, o.pipelined, o.onLoop = nil, false, false
+	o.inFrameOf, o.options.Pipelined, o.options.NoWait = nil, false, false
 	return complete
 }
 
@@ -90,23 +84,28 @@ func (o *produceOperation) Run() {
 // appendBlocking gives every partition its offsets or its error, and waits where it has to.
 func (o *produceOperation) appendBlocking() {
 	defer o.leaveBacklog()
-	if o.awaitsMove {
-		o.moveTimedOut = !o.broker.catalog.AwaitMove(o.namesMovingPartition)
-		o.prepare()
-	}
-	if o.needsDecoder {
-		if !o.broker.data.severalVolumes {
-			// Read the next request meanwhile, even if this one fills the backlog by itself.
-			o.leaveBacklog()
+	for o.phase != produceCommitting {
+		switch o.phase {
+		case produceAwaitingMove:
+			o.moveTimedOut = !o.broker.catalog.AwaitMove(o.namesMovingPartition)
+			o.prepare()
+		case produceDecoding:
+			if !o.broker.data.severalVolumes {
+				// Read the next request meanwhile, even if this one fills the backlog by itself.
+				o.leaveBacklog()
+			}
+			o.decodeBatches()
+			o.phase = produceAppending
+		case produceAppending:
+			if o.appendBatches() {
+				o.phase = produceCommitting
+			} else {
+				o.askCoordinator()
+			}
+		case produceVerifying:
+			o.appendVerified()
+			o.phase = produceCommitting
 		}
-		o.decodeBatches()
-	}
-	if o.verification == nil && !o.appendBatches() {
-		o.verification = o.askCoordinator()
-	}
-	if o.verification != nil {
-		o.appendVerified(o.verification)
-		o.verification = nil
 	}
 }
 

@@ -134,23 +134,25 @@ func TestEveryPartitionOfARequestIsRecoded(t *testing.T) {
 
 func TestCoordinatorHearsOfAnInvalidBatchFirst(t *testing.T) {
 	t.Parallel()
-	b := newTxnBroker(t)
-	producer := newTxnProducer(t, b, "id")
-	good := producer.batchOf(batch.Gzip, "v")
-	invalid := resummed(append(bytes.Clone(good[:batch.HeaderBytes]), "no gzip at all"...))
-	expect := func(what string, version int16, records []byte, want error) {
-		t.Helper()
-		request := producer.request(version, 0, 0, "")
-		request.Topics[0].Partitions[0].Records = records
-		got := firstPartition(t, request, send(t, b, producer.conn, request))
-		if kerr.ErrorForCode(got.ErrorCode) != want {
-			t.Errorf("%s: %+v, want %v", what, got, want)
+	for _, compression := range []batch.Compression{batch.None, batch.Gzip} {
+		b := newTxnBroker(t)
+		producer := newTxnProducer(t, b, "id")
+		good := producer.batchOf(compression, "v")
+		invalid := resummed(append(bytes.Clone(good[:batch.HeaderBytes]), "no records at all"...))
+		expect := func(what string, version int16, records []byte, want error) {
+			t.Helper()
+			request := producer.request(version, 0, 0, "")
+			request.Topics[0].Partitions[0].Records = records
+			got := firstPartition(t, request, send(t, b, producer.conn, request))
+			if kerr.ErrorForCode(got.ErrorCode) != want {
+				t.Errorf("codec %d, %s: %+v, want %v", compression, what, got, want)
+			}
 		}
+		expect("the partition is not in the transaction", 9, invalid, kerr.InvalidTxnState)
+		expect("the request adds the partition", 12, invalid, kerr.InvalidRecord)
+		expect("the invalid batch has added the partition", 9, good, nil)
+		expect("the transaction is open", 9, invalid, kerr.InvalidRecord)
 	}
-	expect("the partition is not in the transaction", 9, invalid, kerr.InvalidTxnState)
-	expect("the request adds the partition", 12, invalid, kerr.InvalidRecord)
-	expect("the invalid batch has added the partition", 9, good, nil)
-	expect("the transaction is open", 9, invalid, kerr.InvalidRecord)
 }
 
 func TestRecodedBatchesThatWaitForACoordinatorAreBounded(t *testing.T) {

@@ -40,7 +40,9 @@ type verification struct {
 }
 
 // appendVerified waits for the coordinator's answer, and appends the batches that it accepts.
-func (o *produceOperation) appendVerified(v *verification) {
+func (o *produceOperation) appendVerified() {
+	v := o.verification
+	o.verification = nil
 	adds := o.version >= produceAddsPartitions
 	codes := <-v.codes
 	contain.Point("enlisted produce", o.transactionalID)
@@ -71,9 +73,9 @@ func (o *produceOperation) beginVerification(adds bool) (asked []*producePartiti
 			continue
 		}
 		v := batch.View(p.batch)
-		p.checks.guard = p.state.Log.Producers().BeginVerification(
+		p.guard = p.state.Log.Producers().BeginVerification(
 			v.ProducerID(), v.ProducerEpoch(), v.BaseSequence(), adds)
-		if p.checks.invalid != nil && p.checks.guard == 0 { // the transaction is open already
+		if p.invalid != nil && p.guard == 0 { // the transaction is open already
 			o.rejectInvalid(p)
 			continue
 		}
@@ -83,12 +85,13 @@ func (o *produceOperation) beginVerification(adds bool) (asked []*producePartiti
 }
 
 // askCoordinator asks about the batches that are left, and does not wait for the answer.
-func (o *produceOperation) askCoordinator() *verification {
+func (o *produceOperation) askCoordinator() {
 	adds := o.version >= produceAddsPartitions
 	v := &verification{asked: o.beginVerification(adds), codes: make(chan []int16, 1)}
+	o.phase, o.verification = produceVerifying, v
 	if len(v.asked) == 0 {
 		v.codes <- nil
-		return v
+		return
 	}
 	partitions := make([]coordinators.TopicPartition, len(v.asked))
 	for i, p := range v.asked {
@@ -97,13 +100,12 @@ func (o *produceOperation) askCoordinator() *verification {
 	first := batch.View(v.asked[0].batch) // all batches have the same producer
 	o.broker.coordinators.Enlist(o.transactionalID, first.ProducerID(), first.ProducerEpoch(),
 		partitions, adds, func(codes []int16) { v.codes <- slices.Clone(codes) })
-	return v
 }
 
 // onlyUnverifiedLeft reports whether all batches that are left wait for the coordinator.
 func (o *produceOperation) onlyUnverifiedLeft() bool {
 	for i := range o.partitions {
-		if p := &o.partitions[i]; p.batch != nil && !p.checks.unverified {
+		if p := &o.partitions[i]; p.batch != nil && !p.unverified {
 			return false
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"kaas/logstore/index"
 	"kaas/logstore/logconfig"
 	"kaas/logstore/segment"
+	"kaas/logstore/validate"
 )
 
 // Options configure a Store. Zero values mean the defaults named at each field.
@@ -77,89 +78,26 @@ type RecoveryListener interface {
 	Recovered(p *Partition) // the disk is back: the partition was recovered from it and serves again
 }
 
-// Origin says who appends: only a coordinator may write control batches.
-type Origin uint8
-
-// Origins of an append.
-const (
-	OriginClient      = Origin(locallog.FromClient)
-	OriginCoordinator = Origin(locallog.FromCoordinator)
+// The types of appends and reads, under the names that callers of a Store use.
+type (
+	Origin          = locallog.Origin
+	Checked         = validate.Checked
+	AppendOptions   = locallog.AppendOptions
+	AppendResult    = locallog.AppendResult
+	Waiter          = groupcommit.Waiter
+	Isolation       = locallog.Isolation
+	ReadRequest     = locallog.ReadRequest
+	Slice           = segment.Slice
+	AbortedTxn      = index.AbortedTxn
+	TimestampOffset = segment.TimestampOffset
 )
 
-// AppendOptions go with one Append.
-type AppendOptions struct {
-	Origin      Origin
-	LeaderEpoch int32 // written into the batches; must not be lower than the partition's epoch
-	// Verify refuses a client's batch that begins a transaction without the Guard of BeginVerification: ErrUnverified when
-	// there is none, ErrInvalidTxnState when it holds no more.
-	Verify bool
-	Guard  uint64
-	// Stamped: these records were refused with ErrUnverified before, and are stamped since (LogAppendTimeMs of the result was not -1), or
-	// Recode has made them.
-	Stamped bool
-	// Validated: Validate has passed the batch, or Recode has made it. Without it Append decompresses a client's compressed
-	// batch itself, which an event loop must not do.
-	Validated bool
-	// Refused is what Validate or Recode has found wrong with the records: they are not appended.
-	Refused error
-	// RaisedEpoch: the epoch of the marker is above that of its transaction (transaction version 2), so a marker with the
-	// epoch of an open transaction is refused: ErrInvalidProducerEpoch.
-	RaisedEpoch bool
-	// Loop is the number of the event loop that has read the batches. Each counts its appends apart.
-	Loop int
-	// Pipelined: the producer sends on without waiting for this commit, which may therefore wait a
-	// moment for more appends.
-	Pipelined bool
-	// AwaitsCommit: nobody is told of these records before WhenCommitted has answered, as with
-	// acks=all. They need not outlive the process until then, so they may be buffered in memory.
-	AwaitsCommit bool
-	// NoWait is for event loops: ErrWouldBlock instead of a likely wait for the volume. Append the
-	// records again without it, and with Stamped if LogAppendTimeMs of the result is not -1.
-	NoWait bool
-}
-
-// AppendResult tells where the records stand.
-type AppendResult struct {
-	BaseOffset      int64
-	LastOffset      int64
-	LogAppendTimeMs int64 // -1 under CreateTime; of a duplicate the largest timestamp of the first append
-	LogStartOffset  int64
-	Duplicate       bool // the batch was appended before; the offsets are the first append's
-	BeganCommit     bool // it woke the goroutine that commits
-
-	OpenCount int32 // of the partition at the append; a Waiter for these records needs it
-}
-
-// Waiter returns a waiter for the commit of the appended records.
-func (r AppendResult) Waiter(done func(error)) *Waiter {
-	return &Waiter{
-		Offset:    r.LastOffset + 1,
-		OpenCount: r.OpenCount,
-		Done:      func(_ *Waiter, err error) { done(err) },
-	}
-}
-
-// Isolation bounds what a read may see.
-type Isolation = locallog.Isolation
-
-// ReadRequest describes a read.
-type ReadRequest = locallog.ReadRequest
-
-// Isolation levels.
+// The origins of an append, and the isolation levels of a read.
 const (
-	ReadLogEnd      = locallog.ReadLogEnd      // everything that was appended
-	ReadUncommitted = locallog.ReadUncommitted // below the high watermark
-	ReadCommitted   = locallog.ReadCommitted   // below the last stable offset
+	OriginClient      = locallog.OriginClient
+	OriginCoordinator = locallog.OriginCoordinator
+
+	ReadLogEnd      = locallog.ReadLogEnd
+	ReadUncommitted = locallog.ReadUncommitted
+	ReadCommitted   = locallog.ReadCommitted
 )
-
-// AbortedTxn is one entry of the aborted-transaction index.
-type AbortedTxn = index.AbortedTxn
-
-// TimestampOffset is the answer of a lookup by time.
-type TimestampOffset = segment.TimestampOffset
-
-// Slice is what a read returns: a range of a segment file that holds whole batches, pinned until its Release.
-type Slice = segment.Slice
-
-// Waiter waits for a commit; see WhenCommitted.
-type Waiter = groupcommit.Waiter

@@ -194,7 +194,7 @@ func TestEventLoopsDoNotWaitForAFrozenVolume(t *testing.T) {
 	}
 	expect := func(what string, p *Partition, o AppendOptions, want error) {
 		t.Helper()
-		if _, err := p.TryAppend(records(value), o); !errors.Is(err, want) {
+		if _, err := tryAppend(p, records(value), o); !errors.Is(err, want) {
 			t.Fatalf("%s: %v, want %v", what, err, want)
 		}
 	}
@@ -221,7 +221,7 @@ func TestEventLoopsDoNotWaitForAFrozenVolume(t *testing.T) {
 		}
 	})
 	go func() {
-		_, err := p.TryAppend(records("acks=1"), AppendOptions{})
+		_, err := tryAppend(p, records("acks=1"), AppendOptions{})
 		written <- err
 	}()
 	<-blocked

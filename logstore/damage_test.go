@@ -92,7 +92,14 @@ func TestRecordCountsThatDoNotFit(t *testing.T) {
 // putUnvalidated stores a batch as it is, like a release of kaas that did not look into records.
 func putUnvalidated(t testing.TB, p *Partition, b []byte) AppendResult {
 	t.Helper()
-	r, err := p.AppendRecords(b, AppendOptions{Validated: true})
+	v := batch.View(b)
+	unchecked := Checked{
+		Records:      b,
+		Offsets:      int64(v.LastOffsetDelta()) + 1,
+		MaxTimestamp: v.MaxTimestamp(),
+		Producers:    v.HasProducerID(),
+	}
+	r, err := p.Append(&unchecked, &AppendOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

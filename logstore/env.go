@@ -15,6 +15,7 @@ func (s *Store) newEnv() *locallog.Env {
 		Committer:      s.committer,
 		Janitor:        s.janitor,
 		Healer:         s.healer,
+		Validations:    &s.counters.ValidationCounters,
 		Advanced:       s.advanced,
 		Failed:         s.failed,
 		CloseIdleFiles: s.letGo,

@@ -34,7 +34,7 @@ var (
 	ErrLogDirNotFound         = errors.New("no such log directory")
 	ErrUnknownPartition       = errors.New("unknown partition")
 	ErrFencedLeaderEpoch      = locallog.ErrFencedLeaderEpoch
-	// ErrWouldBlock is returned by ReadNoWait: the batch headers are not in memory; call Read off the event loop.
+	// ErrWouldBlock is returned with NoWait instead of a wait for the volume. Try again off the event loop.
 	ErrWouldBlock = logfile.ErrWouldBlock
 )
 

@@ -42,7 +42,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 	var writers sync.WaitGroup
 	for range locallog.MaxBlockingAppends {
 		writers.Go(func() {
-			if _, err := p.TryAppend(records("during"), AppendOptions{}); err != nil {
+			if _, err := tryAppend(p, records("during"), AppendOptions{}); err != nil {
 				t.Error(err)
 			}
 		})
@@ -59,7 +59,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 	})
 	skipped.Store(int64(locallog.OtherVolumesPatience))
 
-	if _, err := p.TryAppend(records("refused"), AppendOptions{}); !errors.Is(err, ErrStalled) {
+	if _, err := tryAppend(p, records("refused"), AppendOptions{}); !errors.Is(err, ErrStalled) {
 		t.Errorf("one append too many: %v", err)
 	}
 	if _, err := p.Producers().TryList(); !errors.Is(err, ErrStalled) {
@@ -75,7 +75,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 	p.WhenCommitted(&Waiter{Offset: 1 + locallog.MaxBlockingAppends, Done: func(_ *Waiter, err error) { committed <- err }})
 	mustHave(t, p, "before")
 	for range 3 {
-		r, err := healthy.TryAppend(records("beside"), AppendOptions{})
+		r, err := tryAppend(healthy, records("beside"), AppendOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -78,7 +78,7 @@ func TestRollsCannotOutrunTheLimit(t *testing.T) {
 	h.s.lettingGo.Lock()
 	defer h.s.lettingGo.Unlock()
 	for i := range 10 * limit {
-		if _, err := p.TryAppend(records("v"), AppendOptions{}); err != nil {
+		if _, err := tryAppend(p, records("v"), AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if open := h.s.segments.OpenFiles(); open > 2*limit {

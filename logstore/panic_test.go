@@ -20,8 +20,9 @@ func TestPanicInValidationFailsTheBatch(t *testing.T) {
 	stop := contain.Inject("validation", p.Topic)
 	defer contain.Inject("recode", p.Topic)()
 	_, appendErr := p.AppendRecords(one, AppendOptions{})
-	_, recodeErr := p.Recode(nil, one)
-	for _, err := range []error{appendErr, recodeErr, p.Validate(one, nil)} {
+	_, recodeErr := p.Validator().Recode(nil, one, nil)
+	_, checkErr := p.Validator().Check(one, OriginClient, nil)
+	for _, err := range []error{appendErr, recodeErr, checkErr} {
 		if !errors.Is(err, contain.ErrPanic) {
 			t.Errorf("got %v", err)
 		}

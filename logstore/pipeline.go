@@ -134,3 +134,14 @@ func (s *Store) VolumeLoads() []VolumeLoad {
 	}
 	return loads
 }
+
+// WriteBuffered writes the records that a partition has buffered in memory to its active segment,
+// without a sync. It is for readers of the files, and may wait for the volume.
+//
+// It reports whether the files in logDir then have every record that was committed before the call.
+// If not, the directory's commit journal may have more: the volume is full, or the partition is
+// offline or not open there.
+func (s *Store) WriteBuffered(logDir, topic string, partition int32) bool {
+	p := s.Get(topic, partition)
+	return p != nil && p.WriteTail() && p.Dir().Path == logDir
+}

@@ -10,6 +10,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/crc32c"
+	"kaas/internal/testkit/sharedwrites/atomic"
+	"kaas/internal/testkit/testutil"
 )
 
 func rejectedBatch(t *testing.T, codec batch.Compression, records ...batch.Record) []byte {
@@ -174,32 +176,29 @@ func TestRecordsOfCompactedTopics(t *testing.T) {
 	}
 }
 
-// TestUnverifiedComesFirst: the coordinator is asked before the records are looked at, and the second look does not take the stamp of the
-// first for the client's.
-func TestUnverifiedComesFirst(t *testing.T) {
+// A batch that has waited for its verification gets the time of the attempt that succeeds.
+func TestCheckedBatchIsAppendedAfterItsVerification(t *testing.T) {
 	t.Parallel()
-	h := start(t, func(o *Options) { o.InMemory = true })
-	c := DefaultConfig()
-	c.LogAppendTime, c.MaxMessageBytes = true, 300
-	p, err := h.s.Ensure("t", topicID, 0, c)
-	if err != nil {
-		t.Fatal(err)
+	var nowMs atomic.Int64
+	nowMs.Store(1000)
+	h := start(t, func(o *Options) {
+		o.InMemory = true
+		o.Clock = func() time.Time { return time.UnixMilli(nowMs.Load()) }
+	})
+	p := h.partition("t", func(c *Config) { c.LogAppendTime = true })
+	one := produced(7, 0, 0, true, "x")
+	checked, err := p.Validator().Check(one, OriginClient, nil)
+	testutil.Must(t, err)
+	if _, err := p.Append(&checked, &AppendOptions{Verify: true}); !errors.Is(err, ErrUnverified) {
+		t.Fatalf("without a guard: %v", err)
 	}
-	large := produced(7, 0, 0, true, strings.Repeat("x", 400))
-	if r, err := p.AppendRecords(large, AppendOptions{Verify: true}); !errors.Is(err, ErrUnverified) || r.LogAppendTimeMs != -1 {
-		t.Fatalf("too large: %+v %v", r, err)
-	}
+	nowMs.Store(2000)
 	guard := p.Producers().BeginVerification(7, 0, 0, true)
-	if _, err := p.AppendRecords(large, AppendOptions{Verify: true, Guard: guard}); !errors.Is(err, ErrMessageTooLarge) {
-		t.Fatalf("too large, verified: %v", err)
-	}
-	small := produced(7, 0, 0, true, "x")
-	r, err := p.AppendRecords(small, AppendOptions{Verify: true})
-	if !errors.Is(err, ErrUnverified) || r.LogAppendTimeMs < 0 {
-		t.Fatalf("%+v %v", r, err)
-	}
-	r, err = p.AppendRecords(small, AppendOptions{Verify: true, Guard: guard, Stamped: true})
-	if v := batch.View(small); err != nil || v.TimestampType() != batch.LogAppendTime || v.MaxTimestamp() != r.LogAppendTimeMs || v.Validate() != nil {
-		t.Fatalf("%+v %v", r, err)
+	r, err := p.Append(&checked, &AppendOptions{Verify: true, Guard: guard})
+	testutil.Must(t, err)
+	v := batch.View(one)
+	testutil.Must(t, v.Validate())
+	if v.TimestampType() != batch.LogAppendTime || v.MaxTimestamp() != 2000 || r.LogAppendTimeMs != 2000 {
+		t.Errorf("the batch has the timestamp %d, and the result is %+v", v.MaxTimestamp(), r)
 	}
 }

@@ -49,9 +49,7 @@ type Counters struct {
 	segment.LookupCounters
 	groupcommit.Counters
 	cleaner.Totals
-	KeyCheckBatches   atomic.Int64 // batches decoded to see that every record has a key (compacted topics)
-	RecodedBatches    atomic.Int64 // batches encoded anew (compression.type)
-	CountCheckBatches atomic.Int64 // compressed batches that were decompressed to validate their records
+	locallog.ValidationCounters
 	// Bytes scanned by recoveries, and bytes cut off torn tails.
 	RecoveredBytes, CutBytes atomic.Int64
 	Reopened                 atomic.Int64 // partitions that came back after their disk failed

@@ -209,6 +209,15 @@ func readNoWait(p *Partition, offset int64, maxBytes int, minOneBatch bool, iso 
 	return p.Reader().Read(q)
 }
 
+// tryAppend appends as a request does.
+func tryAppend(p *Partition, records []byte, o AppendOptions) (AppendResult, error) {
+	checked, err := p.Validator().Check(records, o.Origin, nil)
+	if err != nil {
+		return AppendResult{}, err
+	}
+	return p.TryAppend(&checked, &o)
+}
+
 func putWith(t testing.TB, p *Partition, b []byte, o AppendOptions) AppendResult {
 	t.Helper()
 	r, err := p.AppendRecords(b, o)

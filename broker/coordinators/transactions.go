@@ -136,7 +136,14 @@ func (c *Coordinators) appendMarker(log *logstore.Partition, m marker, done func
 		write := func() {
 			defer contain.Fatal()
 			control := batch.EndTxnMarker(nil, m.producerID, m.epoch, m.commit, m.coordinatorEpoch, c.clock().UnixMilli())
-			result, err := log.TryAppend(control, logstore.AppendOptions{Origin: logstore.OriginCoordinator, LeaderEpoch: log.LeaderEpoch(), RaisedEpoch: m.raised})
+			checked, err := log.Validator().Check(control, logstore.OriginCoordinator, nil)
+			if err != nil {
+				done(err)
+				return
+			}
+			result, err := log.TryAppend(&checked, &logstore.AppendOptions{
+				Origin: logstore.OriginCoordinator, LeaderEpoch: log.LeaderEpoch(), RaisedEpoch: m.raised,
+			})
 			if errors.Is(err, logstore.ErrMirrored) && !m.requested {
 				done(nil) // the partition has refused the transaction's records too
 				return

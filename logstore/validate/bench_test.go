@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
+	"kaas/logstore/logconfig"
 )
 
 var codecNames = []string{"uncompressed", "gzip", "snappy", "lz4", "zstd"}
@@ -32,7 +33,8 @@ func logLines(t testing.TB, codec batch.Compression, valueBytes int) (records []
 }
 
 func clientRules() *Rules {
-	return &Rules{SegmentBytes: 1 << 30, MaxMessageBytes: 1 << 20, TimestampBeforeMaxMs: -1, TimestampAfterMaxMs: 3_600_000, FromClient: true}
+	config := logconfig.Config{SegmentBytes: 1 << 30, MaxMessageBytes: 1 << 20, TimestampBeforeMaxMs: -1, TimestampAfterMaxMs: 3_600_000}
+	return &Rules{Config: &config, FromClient: true}
 }
 
 func cpuTime(b *testing.B) time.Duration {

@@ -6,6 +6,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/logconfig"
 )
 
 // Whatever passes the check or is recoded can be read to its end, under any rules and budget.
@@ -26,23 +27,29 @@ func FuzzClientBatch(f *testing.F) {
 			return
 		}
 		rules := Rules{
-			SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 16, FromClient: true,
-			TimestampBeforeMaxMs: math.MaxInt64, TimestampAfterMaxMs: 1000,
-			Compacted: flags&1 != 0, LogAppendTime: flags&2 != 0, MaxRecordBytes: int32(flags>>4) * 16,
-			Budget: &batch.Budget{LeftBytes: int(left) * 16, NoWait: flags&4 == 0},
+			Config: &logconfig.Config{
+				SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 16,
+				TimestampBeforeMaxMs: math.MaxInt64, TimestampAfterMaxMs: 1000,
+				CleanupCompact: flags&1 != 0, LogAppendTime: flags&2 != 0, MaxDecompressedBytes: int32(flags>>4) * 16,
+				Encoding: batch.Compression(codec % 5).Encoding(),
+			},
+			FromClient: true,
+			Budget:     &batch.Budget{LeftBytes: int(left) * 16, NoWait: flags&4 == 0},
 		}
+		var checked Checked
 		if flags&8 != 0 {
-			v, err = Recode(nil, v, &rules, batch.Compression(codec%5).Encoding(), nowMs)
+			checked, err = Recode(nil, v, &rules, nowMs)
 		} else {
-			_, err = Check(v, &rules, nowMs)
+			checked, err = Records(v, &rules, nowMs)
 		}
 		if err != nil {
 			return
 		}
+		v = checked.Records
 		testutil.Must(t, v.Validate())
 		sum, err := v.Summarize(batch.Bounds{})
 		testutil.Must(t, err)
-		if v.IsControl() || v.RecordCount() != v.LastOffsetDelta()+1 || rules.Compacted && sum.NullKeys {
+		if v.IsControl() || v.RecordCount() != v.LastOffsetDelta()+1 || rules.CleanupCompact && sum.NullKeys {
 			t.Fatalf("%x is accepted: %+v", []byte(v), sum)
 		}
 	})

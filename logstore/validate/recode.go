@@ -2,17 +2,25 @@ package validate
 
 import "kaas/codec/batch"
 
-// Recode appends the one batch of a client to dst in another codec, stamped as [Records] does. What that refuses is refused
-// (LogValidator.validateMessagesAndAssignOffsetsCompressed), and so is a new batch above max.message.bytes.
-func Recode(dst, records []byte, c *Rules, e batch.Encoding, nowMs int64) ([]byte, error) {
-	strict := *c
-	strict.Decode = true
-	if _, err := Records(records, &strict, nowMs); err != nil {
-		return nil, err
-	}
-	out, err := batch.View(records).Rewrite(dst, batch.Rewrite{Encoding: e, Bounds: c.bounds(), MaxBytes: int(c.MaxMessageBytes)})
+// Recode checks the one batch of a client, and appends it to dst in the topic's codec
+// (LogValidator.validateMessagesAndAssignOffsetsCompressed). The limits on size hold for both batches.
+func Recode(dst, records []byte, c *Rules, nowMs int64) (Checked, error) {
+	config, strict := *c.Config, *c
+	config.TrustCompressed = false
+	strict.Config = &config
+	checked, err := Records(records, &strict, nowMs)
 	if err != nil {
-		return nil, unreadable(err)
+		return Checked{}, err
 	}
-	return out, nil
+	rewrite := batch.Rewrite{Encoding: c.Encoding, Bounds: c.bounds(), MaxBytes: int(c.MaxMessageBytes)}
+	out, err := batch.View(records).Rewrite(dst, rewrite)
+	if err != nil {
+		return Checked{}, unreadable(err)
+	}
+	recoded := batch.View(out[len(dst):])
+	if len(recoded) > int(c.SegmentBytes) {
+		return Checked{}, c.largerThanSegment(recoded)
+	}
+	checked.Records, checked.MaxTimestamp = recoded, recoded.MaxTimestamp()
+	return checked, nil
 }

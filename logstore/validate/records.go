@@ -16,7 +16,7 @@ type RecordError struct {
 	Message    string // Kafka's wording: producers log it
 }
 
-// RejectedError is wrapped by the error of an Append that refused records for
+// RejectedError is wrapped by the error of a check that refused records for
 // their content. It carries what the answer of a Produce can say; Cause is one
 // of the sentinels.
 type RejectedError struct {
@@ -44,7 +44,10 @@ func (c *Rules) trusts(v batch.View, nowMs int64) bool {
 	if !c.FromClient {
 		return c.LogAppendTime || v.IsControl() || c.inBounds(v.BaseTimestamp(), nowMs) && c.inBounds(v.MaxTimestamp(), nowMs)
 	}
-	if !c.TrustCompressed || v.Compression() == batch.None || c.Compacted || c.Decode || c.MaxRecordBytes > 0 && c.MaxRecordBytes < noRecordLimit {
+	if !c.TrustCompressed || v.Compression() == batch.None || c.CleanupCompact {
+		return false
+	}
+	if c.MaxDecompressedBytes > 0 && c.MaxDecompressedBytes < noRecordLimit {
 		return false
 	}
 	if int64(v.RecordCount())*minRecordBytes > plausibleRatio*int64(len(v)-batch.HeaderBytes) || v.TimestampType() == batch.LogAppendTime {
@@ -61,7 +64,7 @@ func (c *Rules) inBounds(timestampMs, nowMs int64) bool {
 }
 
 func (c *Rules) bounds() batch.Bounds {
-	return batch.Bounds{MaxRecordBytes: c.MaxRecordBytes, Budget: c.Budget}
+	return batch.Bounds{MaxRecordBytes: c.MaxDecompressedBytes, Budget: c.Budget}
 }
 
 // checkRecords refuses the batch if one of its records is bad, and otherwise returns their largest
@@ -73,8 +76,8 @@ func checkRecords(v batch.View, c *Rules, nowMs int64) (largestMs int64, err err
 	}
 	timed := sum.MinTimestampMs <= sum.MaxTimestampMs
 	outOfBounds := timed && !c.LogAppendTime && !(c.inBounds(sum.MinTimestampMs, nowMs) && c.inBounds(sum.MaxTimestampMs, nowMs))
-	stampedByClient := v.TimestampType() == batch.LogAppendTime && !c.Stamped
-	if outOfBounds || stampedByClient || c.Compacted && sum.NullKeys {
+	stampedByClient := v.TimestampType() == batch.LogAppendTime
+	if outOfBounds || stampedByClient || c.CleanupCompact && sum.NullKeys {
 		err = listFaults(v, c, nowMs)
 	}
 	return sum.MaxTimestampMs, err
@@ -140,13 +143,13 @@ const (
 
 func (c *Rules) faultOf(v batch.View, r *batch.Scanner, nowMs int64) fault {
 	switch {
-	case c.Compacted && r.KeyBytes < 0:
+	case c.CleanupCompact && r.KeyBytes < 0:
 		return missingKey
 	case !c.LogAppendTime && r.TimestampMs != batch.NoTimestamp:
 		if !c.inBounds(r.TimestampMs, nowMs) {
 			return timestampOutOfRange
 		}
-	case v.TimestampType() == batch.LogAppendTime && !c.Stamped:
+	case v.TimestampType() == batch.LogAppendTime:
 		return clientSetAppendTime
 	}
 	return noFault

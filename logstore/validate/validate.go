@@ -5,9 +5,10 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
+	"kaas/logstore/logconfig"
 )
 
-// Errors of Records and Keys.
+// The errors of validation.
 var (
 	ErrCorruptMessage         = errors.New("corrupt message")
 	ErrMessageTooLarge        = errors.New("message too large")
@@ -21,95 +22,95 @@ var (
 // ErrWrongCRC is the ErrCorruptMessage of a batch that does not match its CRC.
 var ErrWrongCRC = fmt.Errorf("%w: the CRC32C is wrong", ErrCorruptMessage)
 
-// Rules are the limits of a partition.
+// Rules are what the batches of one append are checked against.
 type Rules struct {
-	SegmentBytes         int32
-	MaxMessageBytes      int32
-	TimestampBeforeMaxMs int64 // negative: no limit
-	TimestampAfterMaxMs  int64
-	LogAppendTime        bool
-	FromClient           bool // not a coordinator, which may write several batches and control records
-	// Compacted: the records of a client must have keys, since what has none could never be dropped.
-	Compacted bool
-	Decode    bool   // the records of a client are decoded whatever TrustCompressed says
-	Topic     string // of the messages about records
+	*logconfig.Config
+	// Topic and Partition are for the messages about records.
+	Topic     string
 	Partition int32
-	Stamped   bool // the records were here before
-	// Validated: Check or Recode has passed the batch, so its CRC and records are not looked at again.
-	Validated bool
-	// TrustCompressed takes a plausible header of a compressed batch for its records (compression.validation.enable=false).
-	TrustCompressed bool
-	MaxRecordBytes  int32         // max.decompressed.message.bytes; 0: no limit
-	Budget          *batch.Budget // of decompression; may be nil
+	// FromClient is false for a coordinator, which may write several batches and control records.
+	FromClient bool
+	// Budget bounds decompression. It may be nil.
+	Budget *batch.Budget
 }
 
-// Info is what validation found; it is a value, so an append allocates nothing.
-type Info struct {
-	Records      int64 // offsets that the batches take
+// Checked is one or more whole batches that may be appended, with what the append must know of them.
+// It stays valid if an append refuses it for now, so no retry validates it again.
+type Checked struct {
+	// Records are borrowed. An append writes the base offset and the leader epoch into them.
+	Records []byte
+	// Offsets is the number of offsets that the batches take.
+	Offsets      int64
 	MaxTimestamp int64
-	AppendTimeMs int64 // -1: CreateTime
-	Producers    bool  // some batch has a producer id
-	Controls     bool
-	Decoded      bool // a batch was decompressed
+	// CheckedMs is the time of the check.
+	CheckedMs int64
+	// LogAppendTime says that the append must call Stamp.
+	LogAppendTime bool
+	Producers     bool // some batch has a producer id
+	Controls      bool // some batch is a control batch
+	Decoded       bool // some batch was decompressed
 }
 
-// Records checks what can be checked without the partition's state, and stamps the batches. It matches
-// UnifiedLog.analyzeAndValidateRecords and LogValidator.
-func Records(records []byte, c *Rules, nowMs int64) (Info, error) {
-	return check(records, c, nowMs, true)
-}
-
-// Check is the costly part of Records, for a later call of that with Validated. It does not stamp the append time.
-func Check(records []byte, c *Rules, nowMs int64) (Info, error) {
-	return check(records, c, nowMs, false)
-}
-
-func check(records []byte, c *Rules, nowMs int64, stamp bool) (Info, error) {
-	info := Info{MaxTimestamp: -1, AppendTimeMs: -1}
-	if len(records) == 0 {
-		return info, fmt.Errorf("%w: no batch", ErrInvalidRecord)
+// Stamp writes the time of an append into the batches, in place of the producer's timestamps.
+func (c *Checked) Stamp(nowMs int64) {
+	for rest := c.Records; len(rest) > 0; {
+		v, after, _ := batch.Next(rest) // validated
+		v.SetLogAppendTime(nowMs)
+		rest = after
 	}
+	c.MaxTimestamp = nowMs
+}
+
+// Records checks what can be checked without the partition's state. Under CreateTime it corrects the
+// largest timestamp of each batch. It matches UnifiedLog.analyzeAndValidateRecords and LogValidator.
+func Records(records []byte, c *Rules, nowMs int64) (Checked, error) {
+	if len(records) == 0 {
+		return Checked{}, fmt.Errorf("%w: no batch", ErrInvalidRecord)
+	}
+	checked := Checked{Records: records, MaxTimestamp: -1, CheckedMs: nowMs, LogAppendTime: c.LogAppendTime}
 	for rest := records; len(rest) > 0; {
 		v, after, err := batch.Next(rest)
 		if errors.Is(err, batch.ErrMagic) {
-			return info, fmt.Errorf("%w: %w", ErrUnsupportedMagic, err)
+			return Checked{}, fmt.Errorf("%w: %w", ErrUnsupportedMagic, err)
 		}
 		if err != nil {
-			return info, fmt.Errorf("%w: %w", ErrCorruptMessage, err)
+			return Checked{}, fmt.Errorf("%w: %w", ErrCorruptMessage, err)
 		}
 		rest = after
 		if c.FromClient && len(rest) > 0 {
-			return info, fmt.Errorf("%w: more than one batch", ErrInvalidRecord)
+			return Checked{}, fmt.Errorf("%w: more than one batch", ErrInvalidRecord)
 		}
 		if err := checkBatch(v, c); err != nil {
-			return info, err
+			return Checked{}, err
 		}
 		largest := v.MaxTimestamp()
-		if !c.Validated && !c.trusts(v, nowMs) {
-			info.Decoded = info.Decoded || v.Compression() != batch.None
+		if !c.trusts(v, nowMs) {
+			checked.Decoded = checked.Decoded || v.Compression() != batch.None
 			if largest, err = checkRecords(v, c, nowMs); err != nil {
-				return info, err
+				return Checked{}, err
 			}
 		}
-		switch {
-		case c.LogAppendTime && stamp:
-			v.SetLogAppendTime(nowMs)
-			info.AppendTimeMs = nowMs
-		case largest != v.MaxTimestamp():
-			v.SetMaxTimestamp(largest)
+		if !c.LogAppendTime {
+			if largest != v.MaxTimestamp() {
+				v.SetMaxTimestamp(largest)
+			}
+			if v.TimestampType() == batch.LogAppendTime {
+				v.SetCreateTime()
+			}
 		}
-		if !c.LogAppendTime && v.TimestampType() == batch.LogAppendTime {
-			v.SetCreateTime()
-		}
-		info.Records += int64(v.LastOffsetDelta()) + 1
-		info.MaxTimestamp = max(info.MaxTimestamp, v.MaxTimestamp())
-		info.Producers = info.Producers || v.HasProducerID()
-		info.Controls = info.Controls || v.IsControl()
+		checked.Offsets += int64(v.LastOffsetDelta()) + 1
+		checked.MaxTimestamp = max(checked.MaxTimestamp, largest)
+		checked.Producers = checked.Producers || v.HasProducerID()
+		checked.Controls = checked.Controls || v.IsControl()
 	}
 	if len(records) > int(c.SegmentBytes) {
-		return info, fmt.Errorf("%w: %d bytes, segment.bytes is %d", ErrBatchTooLarge, len(records), c.SegmentBytes)
+		return Checked{}, c.largerThanSegment(records)
 	}
-	return info, nil
+	return checked, nil
+}
+
+func (c *Rules) largerThanSegment(records []byte) error {
+	return fmt.Errorf("%w: %d bytes, segment.bytes is %d", ErrBatchTooLarge, len(records), c.SegmentBytes)
 }
 
 // checkBatch looks at the header, in Kafka's order.
@@ -120,7 +121,7 @@ func checkBatch(v batch.View, c *Rules) error {
 	if len(v) > int(c.MaxMessageBytes) {
 		return fmt.Errorf("%w: a batch of %d bytes, max.message.bytes is %d", ErrMessageTooLarge, len(v), c.MaxMessageBytes)
 	}
-	if !c.Validated && !v.VerifyCRC() {
+	if !v.VerifyCRC() {
 		return ErrWrongCRC
 	}
 	if v.Compression() > batch.Zstd {

@@ -7,6 +7,7 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/storage/commit"
 	"kaas/internal/storage/logend"
+	"kaas/logstore/groupcommit"
 	"kaas/logstore/index"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
@@ -22,62 +23,94 @@ type Origin uint8
 
 // The origins of an append.
 const (
-	FromClient      Origin = iota
-	FromCoordinator        // may write control batches
-	FromSource             // the batches of a mirrored log, at their own offsets
-	FromPromotion          // the markers that end a mirrored log's open transactions
+	OriginClient      Origin = iota
+	OriginCoordinator        // may write control batches
+	OriginSource             // the batches of a mirrored log, at their own offsets
+	OriginPromotion          // the markers that end a mirrored log's open transactions
 )
 
-// Append is one append. The caller fills in the first fields and calls Begin. It then checks what
-// needs no state of the log, sets Info, and calls Run. logstore.AppendOptions describes the options.
-type Append struct {
-	Records      []byte // whole batches, which get their offsets and leader epoch in place
-	Origin       Origin
-	LeaderEpoch  int32
-	Verify       bool
-	Guard        uint64
-	RaisedEpoch  bool
-	Loop         int
-	Pipelined    bool
+// AppendOptions go with one append.
+type AppendOptions struct {
+	// Guard comes from Producers.BeginVerification; see Verify.
+	Guard uint64
+	// Loop is the number of the event loop that has read the batches. Each counts its appends apart.
+	Loop int
+	// LeaderEpoch is written into the batches. It must not be lower than the log's.
+	LeaderEpoch int32
+	Origin      Origin
+	// Verify refuses a client's batch that begins a transaction without a valid Guard. The error is
+	// ErrUnverified if there is none, and ErrInvalidTxnState if its transaction has ended.
+	Verify bool
+	// RaisedEpoch says that a marker's epoch is above that of its transaction (transaction version
+	// 2). A marker with the epoch of an open transaction then gets ErrInvalidProducerEpoch.
+	RaisedEpoch bool
+	// Pipelined says that the producer sends on without waiting for this commit, which may therefore
+	// wait a moment for more appends.
+	Pipelined bool
+	// AwaitsCommit says that nobody is told of the records before WhenCommitted has answered, as with
+	// acks=all. They need not outlive the process until then, so they may be buffered in memory.
 	AwaitsCommit bool
-	NoWait       bool
-
-	Info validate.Info
-
-	// Begin sets the rest.
-	Config *Config
-	NowMs  int64
-
-	log      *Log
-	toMemory bool // it may put the batches into the log's tail, if that takes them now
-	toFile   bool // it may open, roll and write
+	// NoWait is for event loops, and returns ErrWouldBlock instead of a likely wait for the volume.
+	// The caller has just checked the batches, so that time is taken for the time of the append.
+	NoWait bool
 }
 
-// Result tells where the records of an append stand.
-type Result struct {
-	BaseOffset      int64
-	LastOffset      int64
+// AppendResult tells where the records of an append stand.
+type AppendResult struct {
+	BaseOffset int64
+	LastOffset int64
+	// LogAppendTimeMs is -1 under CreateTime. For a duplicate it is the largest timestamp of the first
+	// append.
 	LogAppendTimeMs int64
 	LogStartOffset  int64
-	OpenCount       int32
-	Duplicate       bool // the batch was appended before, at these offsets
-	BeganCommit     bool // it woke the goroutine that commits
+	OpenCount       int32 // of the log at the append; a Waiter for these records needs it
+	Duplicate       bool  // the batch was appended before, at these offsets
+	BeganCommit     bool  // it woke the goroutine that commits
 }
 
-// Begin chooses where the batches may go, or returns ErrWouldBlock.
-//
-// An event loop never writes what could be buffered. It writes the rest itself, which saves handing
-// each large batch to another goroutine, unless the volume is likely to make it wait.
-func (a *Append) Begin(l *Log) error {
-	a.log, a.Config = l, l.Config()
-	a.toMemory = a.AwaitsCommit && a.Config.FlushMessages <= 1 &&
-		len(a.Records) <= l.commits.MaxBufferedBytes()
-	a.toFile = !a.NoWait || !a.toMemory && !l.Env.Segments.SeveralVolumes() && !CommitIsSlow(l)
-	if !a.toMemory && !a.toFile {
-		return ErrWouldBlock
+// Waiter returns a waiter for the commit of the appended records.
+func (r AppendResult) Waiter(done func(error)) *groupcommit.Waiter {
+	return &groupcommit.Waiter{
+		Offset:    r.LastOffset + 1,
+		OpenCount: r.OpenCount,
+		Done:      func(_ *groupcommit.Waiter, err error) { done(err) },
 	}
-	a.NowMs = l.Env.NowMs()
-	return nil
+}
+
+// Append gives offsets to checked batches, writes them and asks for their commit. They are not yet
+// durable when it returns; see WhenCommitted.
+//
+// After an error the log has not changed, and the same batches may be appended again.
+func (l *Log) Append(checked *validate.Checked, o *AppendOptions) (AppendResult, error) {
+	a := appendOp{Checked: *checked, AppendOptions: *o, log: l}
+	return a.run()
+}
+
+// AppendRecords checks batches and appends them. It may decompress, so it is not for event loops.
+func (l *Log) AppendRecords(records []byte, o AppendOptions) (AppendResult, error) {
+	checked, err := l.Validator().Check(records, o.Origin, nil)
+	if err != nil {
+		return AppendResult{}, err
+	}
+	return l.Append(&checked, &o)
+}
+
+// TryAppend is Append for requests, of which there may be any number. It returns ErrStalled instead
+// of joining many others that are blocked in the log directory.
+func (l *Log) TryAppend(checked *validate.Checked, o *AppendOptions) (AppendResult, error) {
+	a := appendOp{Checked: *checked, AppendOptions: *o, log: l}
+	if !o.NoWait {
+		return a.runAdmitted()
+	}
+	if l.tooManyFiles.Load() {
+		return AppendResult{}, ErrWouldBlock
+	}
+	return a.run()
+}
+
+// MayBuffer reports whether an append of this size with AwaitsCommit can go to the tail in memory.
+func (l *Log) MayBuffer(sizeBytes int) bool {
+	return l.Config().FlushMessages <= 1 && sizeBytes <= l.commits.MaxBufferedBytes()
 }
 
 // CommitIsSlow reports whether a commit has waited for so long that the volume may be frozen.
@@ -86,34 +119,68 @@ func CommitIsSlow(l *Log) bool {
 	return sinceMs != 0 && l.Env.UpMs()-sinceMs >= slowCommitMs
 }
 
-// Rules returns what the batches of an append to l are validated by.
-func Rules(l *Log, c *Config, origin Origin) validate.Rules {
-	return validate.Rules{
-		Topic:                l.Topic,
-		Partition:            l.ID,
-		FromClient:           origin == FromClient,
-		SegmentBytes:         c.SegmentBytes,
-		MaxMessageBytes:      c.MaxMessageBytes,
-		MaxRecordBytes:       c.MaxDecompressedBytes,
-		LogAppendTime:        c.LogAppendTime,
-		TimestampBeforeMaxMs: c.TimestampBeforeMaxMs,
-		TimestampAfterMaxMs:  c.TimestampAfterMaxMs,
-		Compacted:            c.CleanupCompact,
-		TrustCompressed:      c.TrustCompressed,
-	}
+// appendOp is one attempt to append.
+type appendOp struct {
+	validate.Checked
+	AppendOptions
+
+	log      *Log
+	config   *Config
+	nowMs    int64
+	toMemory bool // it may put the batches into the log's tail, if that takes them now
+	toFile   bool // it may open, roll and write
 }
 
-// Run appends the batches and asks for their commit. After an error nothing has changed.
-func (a *Append) Run() (result Result, err error) {
+// runAdmitted is run within the log directory's bound on blocking appends. If the last roll found too
+// many files open, it first syncs and closes the sealed segments. That slows down a producer that
+// rolls segments faster than the janitor closes them.
+func (a *appendOp) runAdmitted() (AppendResult, error) {
+	defer contain.Fatal()
+	l, d := a.log, a.log.Dir()
+	if err := d.EnterAppend(); err != nil {
+		return AppendResult{}, l.Wrap(err)
+	}
+	defer d.LeaveAppend()
+	if l.tooManyFiles.Load() && l.tooManyFiles.Swap(false) {
+		l.Sync()
+		l.CloseIdle(true)
+	}
+	return a.run()
+}
+
+// route chooses where the batches may go, and reports whether there is such a place.
+//
+// An event loop never writes what could be buffered. It writes the rest itself, which saves handing
+// each large batch to another goroutine, unless the volume is likely to make it wait.
+func (a *appendOp) route() bool {
+	l := a.log
+	a.toMemory = a.AwaitsCommit && a.config.FlushMessages <= 1 &&
+		len(a.Records) <= l.commits.MaxBufferedBytes()
+	a.toFile = !a.NoWait || !a.toMemory && !l.Env.Segments.SeveralVolumes() && !CommitIsSlow(l)
+	if a.Controls { // the transaction index must not get ahead of the log's file
+		a.toMemory = false
+	}
+	return a.toMemory || a.toFile
+}
+
+func (a *appendOp) run() (result AppendResult, err error) {
 	defer contain.Fatal()
 	l := a.log
+	a.config = l.Config()
+	if !a.route() {
+		return AppendResult{}, ErrWouldBlock
+	}
 	contain.Point("append", l.Topic)
-	if a.Info.Controls { // the transaction index must not get ahead of the log's file
-		a.toMemory = false
+	a.nowMs = a.CheckedMs
+	if !a.NoWait { // the batches may have waited in a queue
+		a.nowMs = l.Env.NowMs()
+	}
+	if a.LogAppendTime {
+		a.Stamp(a.nowMs)
 	}
 	if a.toFile {
 		if err := a.openActive(); err != nil {
-			return Result{}, l.Wrap(StorageError(err))
+			return AppendResult{}, l.Wrap(StorageError(err))
 		}
 	}
 	switch {
@@ -126,7 +193,7 @@ func (a *Append) Run() (result Result, err error) {
 		l.markLocked()
 		result, err = a.runLocked()
 	default:
-		return Result{LogAppendTimeMs: a.Info.AppendTimeMs}, ErrWouldBlock
+		return AppendResult{}, ErrWouldBlock
 	}
 	if err != nil || result.Duplicate {
 		l.mu.Unlock()
@@ -136,7 +203,7 @@ func (a *Append) Run() (result Result, err error) {
 		}
 		return result, err
 	}
-	c := a.Config
+	c := a.config
 	if c.FlushMessages <= 1 {
 		result.BeganCommit = l.commits.Appended(a.Loop, len(a.Records), a.Pipelined)
 		l.mu.Unlock()
@@ -144,7 +211,7 @@ func (a *Append) Run() (result Result, err error) {
 	}
 	// With a relaxed flush policy the records are visible before they are durable.
 	waiters, moved := l.end.Advance(l.end.Position(), l.producers)
-	switch dueMs, when := l.end.FlushDue(a.Info.Records, c.FlushMessages, c.FlushMs, l.Env.UpMs); when {
+	switch dueMs, when := l.end.FlushDue(a.Offsets, c.FlushMessages, c.FlushMs, l.Env.UpMs); when {
 	case logend.FlushNow:
 		l.Env.Committer.Enqueue(&l.commits.Task)
 	case logend.FlushAtDeadline:
@@ -157,7 +224,7 @@ func (a *Append) Run() (result Result, err error) {
 
 // openActive opens the active segment and loads its index at the first append after a start. It
 // does so without the append lock, so that reads of a cold disk keep no other request waiting.
-func (a *Append) openActive() error {
+func (a *appendOp) openActive() error {
 	g := a.log.segments.active.Load() // nil: closed, which the append finds out
 	if g == nil || g.IsOpen() || g.Sealed.Load() || !g.Acquire() {
 		return nil
@@ -173,17 +240,20 @@ func (a *Append) openActive() error {
 // runLocked decides by the log's state, writes, and only then changes that state.
 //
 // +checklocks:a.log.mu
-func (a *Append) runLocked() (Result, error) {
+func (a *appendOp) runLocked() (AppendResult, error) {
 	l := a.log
-	result := Result{
+	result := AppendResult{
 		LogStartOffset:  l.start.Load(),
-		LogAppendTimeMs: a.Info.AppendTimeMs,
+		LogAppendTimeMs: -1,
 		OpenCount:       l.OpenCount(),
+	}
+	if a.LogAppendTime {
+		result.LogAppendTimeMs = a.nowMs
 	}
 	if err := a.admit(); err != nil {
 		return result, err
 	}
-	if a.Info.Producers && a.Origin != FromSource {
+	if a.Producers && a.Origin != OriginSource {
 		repeated, err := a.checkProducers()
 		if err != nil {
 			return result, err
@@ -200,13 +270,11 @@ func (a *Append) runLocked() (Result, error) {
 		return result, StorageError(err)
 	}
 	end := l.LogEndOffset()
-	result.BaseOffset, result.LastOffset = end, end+a.Info.Records-1
-	sentOffset := batch.View(a.Records).BaseOffset()
+	result.BaseOffset, result.LastOffset = end, end+a.Offsets-1
 	a.assignOffsets(end)
 	switch {
 	case a.buffer(g):
 	case !a.toFile:
-		a.assignOffsets(sentOffset) // the batches will be validated again
 		return result, ErrWouldBlock
 	default:
 		if err := a.write(g); err != nil {
@@ -221,7 +289,7 @@ func (a *Append) runLocked() (Result, error) {
 // admit returns why the log takes no append of this origin and leader epoch now.
 //
 // +checklocks:a.log.mu
-func (a *Append) admit() error {
+func (a *appendOp) admit() error {
 	l := a.log
 	if err := l.Err(); err != nil {
 		return err
@@ -232,9 +300,9 @@ func (a *Append) admit() error {
 	case l.Stalled():
 		return fmt.Errorf("%w: a commit has not returned for %d ms; check the volume of %s",
 			ErrStalled, l.Env.UpMs()-l.commits.SinceMs.Load(), l.Dir().Path)
-	case a.Origin == FromSource:
+	case a.Origin == OriginSource:
 		return a.admitCopied()
-	case l.Mirror().ReadOnly(a.Config) && a.Origin != FromPromotion:
+	case l.Mirror().ReadOnly(a.config) && a.Origin != OriginPromotion:
 		return ErrMirrored
 	case a.LeaderEpoch < l.leaderEpoch.Load():
 		return fmt.Errorf("%w: epoch %d, the log has %d",
@@ -244,7 +312,7 @@ func (a *Append) admit() error {
 }
 
 // +checklocks:a.log.mu
-func (a *Append) answerDuplicate(result Result, first *producer.Batch) (Result, error) {
+func (a *appendOp) answerDuplicate(result AppendResult, first *producer.Batch) (AppendResult, error) {
 	l := a.log
 	if !a.AwaitsCommit { // this answer promises that the first append outlives the process
 		if err := l.segments.active.Load().Flush(); err != nil {
@@ -257,7 +325,7 @@ func (a *Append) answerDuplicate(result Result, first *producer.Batch) (Result, 
 	return result, nil
 }
 
-func (a *Append) assignOffsets(offset int64) {
+func (a *appendOp) assignOffsets(offset int64) {
 	for rest := a.Records; len(rest) > 0; {
 		v, after, _ := batch.Next(rest) // validated
 		v.SetBaseOffset(offset)
@@ -269,7 +337,7 @@ func (a *Append) assignOffsets(offset int64) {
 // buffer copies the batches into the tail of g, and reports whether that took them.
 //
 // +checklocks:a.log.mu
-func (a *Append) buffer(g *segment.Segment) bool {
+func (a *appendOp) buffer(g *segment.Segment) bool {
 	if !a.toMemory {
 		return false
 	}
@@ -286,7 +354,7 @@ func (a *Append) buffer(g *segment.Segment) bool {
 // write appends the batches to the file of g, after what is buffered.
 //
 // +checklocks:a.log.mu
-func (a *Append) write(g *segment.Segment) error {
+func (a *appendOp) write(g *segment.Segment) error {
 	f, err := g.Open()
 	if err == nil {
 		err = g.Buffer().Drain()
@@ -296,7 +364,7 @@ func (a *Append) write(g *segment.Segment) error {
 	}
 	size := g.SizeBytes.Load()
 	err = g.Append(f, a.Records, size)
-	if err == nil && a.Info.Controls {
+	if err == nil && a.Controls {
 		err = a.writeAborted(g)
 	}
 	if err != nil {
@@ -308,7 +376,7 @@ func (a *Append) write(g *segment.Segment) error {
 // apply adds the written batches to the indexes, the producers, the epochs and the log end.
 //
 // +checklocks:a.log.mu
-func (a *Append) apply(g *segment.Segment) {
+func (a *appendOp) apply(g *segment.Segment) {
 	l := a.log
 	at := g.SizeBytes.Load()
 	entries := g.Writable() // a.segment has loaded it
@@ -326,8 +394,8 @@ func (a *Append) apply(g *segment.Segment) {
 		if IsUntimed(v) {
 			g.Age.AllTimed, g.Age.SomeUntimed = false, true
 		}
-		if g.BytesSinceIndex > int64(a.Config.IndexIntervalBytes) &&
-			l.Env.Memory.indexEntryDue(&l.memory, a.Config, at, g.BytesSinceIndex) {
+		if g.BytesSinceIndex > int64(a.config.IndexIntervalBytes) &&
+			l.Env.Memory.indexEntryDue(&l.memory, a.config, at, g.BytesSinceIndex) {
 			relative := int32(v.LastOffset() - g.BaseOffset)
 			entries.Offsets.Append(index.OffsetEntry{RelativeOffset: relative, Position: int32(at)})
 			index.AppendTime(entries, g.MaxTimestampMs, g.MaxTimestampAt, g.BaseOffset)
@@ -350,7 +418,7 @@ func (a *Append) apply(g *segment.Segment) {
 	if l.epochNoted != a.LeaderEpoch+1 {
 		l.noteEpoch(a.LeaderEpoch)
 	}
-	g.Unsynced, g.Age.AppendedMs = true, a.NowMs
+	g.Unsynced, g.Age.AppendedMs = true, a.nowMs
 	l.segments.appended(len(a.Records))
 	g.EndOffset.Store(offset)
 	g.SizeBytes.Store(at)

@@ -28,6 +28,8 @@ type Env struct {
 	Janitor   *janitor.Janitor[*Log]
 	Healer    *healer.Healer[*Log] // tries to recover an offline log, with a backoff
 
+	Validations *ValidationCounters
+
 	// Advanced is called when a watermark has moved, and Failed when a log has gone offline. The
 	// append lock is not held.
 	Advanced func(*Log)

@@ -44,15 +44,15 @@ func (e Edit) StoreGaps(gaps recovery.Gaps) error {
 // it: the end of a transaction that a restore has left open must not show as lag.
 //
 // +checklocks:a.log.mu
-func (a *Append) opensGap() bool {
-	return a.log.LogEndOffset() < a.log.resumeAt && !a.Info.Controls && a.Origin != FromSource
+func (a *appendOp) opensGap() bool {
+	return a.log.LogEndOffset() < a.log.resumeAt && !a.Controls && a.Origin != OriginSource
 }
 
 // openGap begins a segment at the end of the last gap. Nothing follows an empty segment, so that
 // first gets a batch without records, with a timestamp just below that of the batches to come.
 //
 // +checklocks:a.log.mu
-func (a *Append) openGap() (*segment.Segment, error) {
+func (a *appendOp) openGap() (*segment.Segment, error) {
 	l := a.log
 	if !a.toFile {
 		return nil, ErrWouldBlock
@@ -63,14 +63,15 @@ func (a *Append) openGap() (*segment.Segment, error) {
 			return nil, err
 		}
 		v := batch.View(recovery.EmptyBatch(l.LogEndOffset(), l.LogEndOffset()+1, a.LeaderEpoch))
-		v.SetMaxTimestamp(max(a.Info.MaxTimestamp-1, 1)) // 0 would mark lost records
-		filler := Append{Records: v, LeaderEpoch: a.LeaderEpoch, Config: a.Config, NowMs: a.NowMs, log: l}
+		v.SetMaxTimestamp(max(a.MaxTimestamp-1, 1)) // 0 would mark lost records
+		filler := appendOp{log: l, config: a.config, nowMs: a.nowMs}
+		filler.Records, filler.LeaderEpoch = v, a.LeaderEpoch
 		if err := filler.write(old); err != nil { // +checklocksignore: filler.log is a.log
 			return nil, err
 		}
 		filler.apply(old) // +checklocksignore
 	}
-	g, err := l.rollTo(l.resumeAt, old, a.NowMs)
+	g, err := l.rollTo(l.resumeAt, old, a.nowMs)
 	l.Env.Committer.Enqueue(&l.commits.Task) // also if the append fails from here on
 	return g, err
 }
@@ -89,19 +90,18 @@ func (l *Log) CopyGap(from, to int64, epoch int32, timestampMs int64) error {
 	if err := edit.StoreGaps(l.Gaps().With(l.LogStartOffset(), l.LogEndOffset(), to)); err != nil {
 		return err
 	}
-	a := Append{
-		Records:     recovery.EmptyBatch(from, from+1, epoch),
-		Origin:      FromSource,
-		LeaderEpoch: epoch,
-		Info:        validate.Info{MaxTimestamp: timestampMs},
-	}
-	if err := a.Begin(l); err != nil {
-		return err
+	a := appendOp{
+		Checked:       validate.Checked{Records: recovery.EmptyBatch(from, from+1, epoch), MaxTimestamp: timestampMs},
+		AppendOptions: AppendOptions{Origin: OriginSource, LeaderEpoch: epoch},
+		log:           l,
+		config:        l.Config(),
+		nowMs:         l.Env.NowMs(),
+		toFile:        true,
 	}
 	return a.copyGap()
 }
 
-func (a *Append) copyGap() error {
+func (a *appendOp) copyGap() error {
 	l := a.log
 	l.volumeMu.Lock()
 	defer l.volumeMu.Unlock()

@@ -1,7 +1,5 @@
 package locallog
 
-import "kaas/internal/base/contain"
-
 // idleCheckSegments of a log are looked at while its appends wait, which takes 20 µs.
 const idleCheckSegments = 256
 
@@ -40,18 +38,4 @@ func (e Edit) closeIdleFrom(at int, force bool) (more bool) {
 	}
 	l.segments.closeIdle(at, to, force)
 	return to < len(all)-1
-}
-
-// TooManyFiles reports whether the last roll found the store above its limit of open files. The
-// next append must then wait for CloseSealed.
-func (l *Log) TooManyFiles() bool { return l.tooManyFiles.Load() }
-
-// CloseSealed syncs and closes the sealed segments if TooManyFiles is true. That slows down a
-// producer that rolls segments faster than the janitor closes them.
-func (l *Log) CloseSealed() {
-	defer contain.Fatal()
-	if l.tooManyFiles.Swap(false) {
-		l.Sync()
-		l.CloseIdle(true)
-	}
 }

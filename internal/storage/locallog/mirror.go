@@ -118,7 +118,7 @@ func (l *Log) BeginServingEpoch() {
 // admitCopied decides on an append of the source's batches, and reads its marker if it is one.
 //
 // +checklocks:a.log.mu
-func (a *Append) admitCopied() error {
+func (a *appendOp) admitCopied() error {
 	l, v := a.log, batch.View(a.Records)
 	if !l.Mirror().Copying() {
 		return ErrNotFollowing

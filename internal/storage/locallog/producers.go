@@ -62,7 +62,9 @@ func (p Producers) states() *producer.States {
 	return p.log.producers
 }
 
-// BeginVerification is producer.States.BeginVerification.
+// BeginVerification begins to verify a producer's first batch of a transaction (KIP-890). The guard
+// goes with its append once the coordinator has agreed. It is 0 if the transaction is open already.
+// A producer that raises its epoch with each transaction must begin with sequence 0 if it is unknown.
 func (p Producers) BeginVerification(id int64, epoch int16, sequence int32, raisesEpoch bool) uint64 {
 	defer contain.Fatal()
 	nowMs := p.log.Env.UpMs()
@@ -71,7 +73,8 @@ func (p Producers) BeginVerification(id int64, epoch int16, sequence int32, rais
 	return p.log.producers.BeginVerification(id, epoch, sequence, raisesEpoch, nowMs)
 }
 
-// CheckEpochs is producer.States.CheckEpochs.
+// CheckEpochs says whether an append would refuse a coordinator's batch for the producer's epoch, or
+// a marker for the coordinator's. raised is AppendOptions.RaisedEpoch. It changes nothing.
 func (p Producers) CheckEpochs(id int64, epoch int16, marker, raised bool, coordinatorEpoch int32) error {
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
@@ -79,16 +82,6 @@ func (p Producers) CheckEpochs(id int64, epoch int16, marker, raised bool, coord
 		return p.log.Wrap(err)
 	}
 	return nil
-}
-
-// Unverified reports whether the transaction coordinator must be asked about a batch first.
-func (p Producers) Unverified(v batch.View, guard uint64) bool {
-	if len(v) < batch.HeaderBytes || !v.IsTransactional() || !v.HasProducerID() {
-		return false
-	}
-	p.log.mu.Lock()
-	defer p.log.mu.Unlock()
-	return errors.Is(p.log.producers.CheckVerified(v, guard), producer.ErrUnverified)
 }
 
 // setProducers replaces the log's producers, in the store's pool too.
@@ -104,7 +97,7 @@ func (l *Log) setProducers(states *producer.States) {
 // It returns the earlier batch that the append repeats, if there is one.
 //
 // +checklocks:a.log.mu
-func (a *Append) checkProducers() (*producer.Batch, error) {
+func (a *appendOp) checkProducers() (*producer.Batch, error) {
 	l := a.log
 	l.markers = l.markers[:0]
 	for rest := a.Records; len(rest) > 0; {
@@ -124,7 +117,7 @@ func (a *Append) checkProducers() (*producer.Batch, error) {
 				return nil, err
 			}
 		}
-		repeated, err := l.producers.Check(v, a.Origin == FromClient)
+		repeated, err := l.producers.Check(v, a.Origin == OriginClient)
 		if errors.Is(err, producer.ErrOutOfOrderSequence) && l.producers.FollowsLoss(v, l.resumeAt) {
 			err = nil
 		}
@@ -136,7 +129,7 @@ func (a *Append) checkProducers() (*producer.Batch, error) {
 				return nil, err
 			}
 		}
-		if a.Origin == FromClient {
+		if a.Origin == OriginClient {
 			if err := l.producers.CheckMemory(v); err != nil {
 				return nil, err
 			}
@@ -146,7 +139,7 @@ func (a *Append) checkProducers() (*producer.Batch, error) {
 }
 
 // +checklocks:a.log.mu
-func (a *Append) checkMarker(v batch.View) error {
+func (a *appendOp) checkMarker(v batch.View) error {
 	l := a.log
 	m, err := producer.ParseMarker(v)
 	if err != nil {
@@ -168,7 +161,7 @@ func (a *Append) checkMarker(v batch.View) error {
 // index. After an error it has added none.
 //
 // +checklocks:a.log.mu
-func (a *Append) writeAborted(g *segment.Segment) error {
+func (a *appendOp) writeAborted(g *segment.Segment) error {
 	l := a.log
 	next := 0
 	var aborted []index.AbortedTxn

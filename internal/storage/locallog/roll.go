@@ -15,7 +15,7 @@ import (
 // that needs the volume and the append may not wait for it.
 //
 // +checklocks:a.log.mu
-func (a *Append) segment() (*segment.Segment, error) {
+func (a *appendOp) segment() (*segment.Segment, error) {
 	l := a.log
 	if a.opensGap() {
 		return a.openGap()
@@ -28,14 +28,14 @@ func (a *Append) segment() (*segment.Segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	outOfOffsets := g.SizeBytes.Load() > 0 && l.LogEndOffset()+a.Info.Records-1-g.BaseOffset > math.MaxInt32
+	outOfOffsets := g.SizeBytes.Load() > 0 && l.LogEndOffset()+a.Offsets-1-g.BaseOffset > math.MaxInt32
 	switch {
 	case !due && !outOfOffsets:
 		return g, nil
 	case !a.toFile:
 		return nil, ErrWouldBlock
 	}
-	return l.roll(g, a.NowMs)
+	return l.roll(g, a.nowMs)
 }
 
 // isLoaded reports whether rollDue and a buffered append need nothing from the files of g.
@@ -47,8 +47,8 @@ func isLoaded(g *segment.Segment) bool {
 // rollDue is true where Kafka rolls (LogSegment.shouldRoll). A lack of memory can delay that.
 //
 // +checklocks:a.log.mu
-func (a *Append) rollDue(g *segment.Segment) (bool, error) {
-	l, c, bytes := a.log, a.Config, len(a.Records)
+func (a *appendOp) rollDue(g *segment.Segment) (bool, error) {
+	l, c, bytes := a.log, a.config, len(a.Records)
 	writable, err := g.MemIndex()
 	if err != nil {
 		return false, err
@@ -68,10 +68,10 @@ func (a *Append) rollDue(g *segment.Segment) (bool, error) {
 			int64(writable.Times.Len()) >= indexBytes/index.TimeEntryBytes
 	}
 	memory := l.Env.Memory
-	if a.Info.Controls && memory.tooManyAborted(g) || full && memory.admitRoll(l, bytes) {
+	if a.Controls && memory.tooManyAborted(g) || full && memory.admitRoll(l, bytes) {
 		return true, nil
 	}
-	waitedMs, err := g.WaitedMs(a.Info.MaxTimestamp, a.NowMs)
+	waitedMs, err := g.WaitedMs(a.MaxTimestamp, a.nowMs)
 	if err != nil {
 		return false, err
 	}
@@ -135,8 +135,8 @@ func (l *Log) rollTo(end int64, kept *segment.Segment, nowMs int64) (*segment.Se
 // wantSpare has the janitor call MakeSpare when the active segment is nearly full.
 //
 // +checklocks:a.log.mu
-func (a *Append) wantSpare(g *segment.Segment) {
-	l, limit := a.log, int64(a.Config.SegmentBytes)
+func (a *appendOp) wantSpare(g *segment.Segment) {
+	l, limit := a.log, int64(a.config.SegmentBytes)
 	if !l.spareWanted && g.SizeBytes.Load() > limit-limit/8 {
 		l.spareWanted = true
 		l.Env.Janitor.Spare(l)

@@ -49,11 +49,11 @@ func (c rules) Append(end int64, records []byte) error {
 		if err := c.fillGap(end, first.BaseOffset(), first); err != nil {
 			return err
 		}
-		size, info := c.measureRun(first, rest)
-		if err := c.log.Append(records[:size], info); err != nil {
+		run := c.nextRun(first, records)
+		if err := c.log.Append(&run); err != nil {
 			return err
 		}
-		end, records = first.BaseOffset()+info.Records, records[size:]
+		end, records = first.BaseOffset()+run.Offsets, records[len(run.Records):]
 	}
 }
 
@@ -84,27 +84,28 @@ func nextCopied(records []byte) (v batch.View, rest []byte, err error) {
 	return v, rest, nil
 }
 
-// measureRun finds the batches that can be appended together with first: those that follow it
+// nextRun returns the first batch of records with those that can share its append: they follow it
 // without a gap and in the same epoch. A marker goes alone, because its entry in the transaction
 // index is made from the producer state before the append.
-func (c rules) measureRun(first batch.View, rest []byte) (size int, info validate.Info) {
+func (c rules) nextRun(first batch.View, records []byte) validate.Checked {
 	limit := min(copiedRunBytes, c.log.SegmentBytes()/4)
-	info = validate.Info{MaxTimestamp: -1, AppendTimeMs: -1, Controls: first.IsControl()}
+	run := validate.Checked{MaxTimestamp: -1, Controls: first.IsControl()}
 	for v := first; ; {
-		size += len(v)
-		info.Records = v.LastOffset() + 1 - first.BaseOffset()
-		info.MaxTimestamp = max(info.MaxTimestamp, v.MaxTimestamp())
-		info.Producers = info.Producers || v.HasProducerID()
+		size := len(run.Records) + len(v)
+		run.Records = records[:size]
+		run.Offsets = v.LastOffset() + 1 - first.BaseOffset()
+		run.MaxTimestamp = max(run.MaxTimestamp, v.MaxTimestamp())
+		run.Producers = run.Producers || v.HasProducerID()
 
-		next, after, err := batch.Next(rest)
+		next, _, err := batch.Next(records[size:])
 		joins := err == nil && !first.IsControl() && !next.IsControl() && size+len(next) <= limit &&
 			next.BaseOffset() == v.LastOffset()+1 &&
 			next.LastOffset()-first.BaseOffset() < math.MaxInt32 &&
 			next.PartitionLeaderEpoch() == first.PartitionLeaderEpoch()
 		if !joins || next.Validate() != nil { // Append reports what is wrong with it
-			return size, info
+			return run
 		}
-		v, rest = next, after
+		v = next
 	}
 }
 
@@ -125,7 +126,7 @@ func (c rules) fill(from, to int64, epoch int32, timestampMs int64) error {
 	}
 	filler := batch.View(recovery.EmptyBatch(from, to, epoch))
 	filler.SetMaxTimestamp(timestampMs)
-	return c.log.Append(filler, validate.Info{Records: to - from, MaxTimestamp: timestampMs, AppendTimeMs: -1})
+	return c.log.Append(&validate.Checked{Records: filler, Offsets: to - from, MaxTimestamp: timestampMs})
 }
 
 // fillSkipped moves the log end from end to the offset of skipped.

@@ -176,12 +176,8 @@ func (l logTarget) Store(file *checkpoint.Mirror) error {
 	return nil
 }
 
-func (l logTarget) Append(run []byte, info validate.Info) error {
-	epoch := batch.View(run).PartitionLeaderEpoch()
-	a := locallog.Append{Records: run, Info: info, Origin: locallog.FromSource, LeaderEpoch: epoch}
-	if err := a.Begin(l.Log); err != nil {
-		return err
-	}
-	_, err := a.Run()
+func (l logTarget) Append(run *validate.Checked) error {
+	epoch := batch.View(run.Records).PartitionLeaderEpoch()
+	_, err := l.Log.Append(run, &locallog.AppendOptions{Origin: locallog.OriginSource, LeaderEpoch: epoch})
 	return err
 }

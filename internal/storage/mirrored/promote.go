@@ -7,7 +7,6 @@ import (
 	"kaas/internal/storage/locallog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/producer"
-	"kaas/logstore/validate"
 )
 
 // ForcePromotion is Promote for a copy that may lack records of its source.
@@ -128,20 +127,10 @@ func (c Copy) Promote() error {
 	return c.storePhase(&promoted)
 }
 
-func (c Copy) abort(t producer.Producer) (err error) {
+func (c Copy) abort(t producer.Producer) error {
 	l := c.log
-	a := locallog.Append{
-		Records:     batch.EndTxnMarker(nil, t.ID, t.Epoch, false, max(t.CoordinatorEpoch, 0), l.Env.NowMs()),
-		Origin:      locallog.FromPromotion,
-		LeaderEpoch: l.LeaderEpoch(),
-	}
-	if err := a.Begin(l); err != nil {
-		return err
-	}
-	checks := locallog.Rules(l, a.Config, a.Origin)
-	if a.Info, err = validate.Records(a.Records, &checks, a.NowMs); err != nil {
-		return l.Wrap(err)
-	}
-	_, err = a.Run()
+	marker := batch.EndTxnMarker(nil, t.ID, t.Epoch, false, max(t.CoordinatorEpoch, 0), l.Env.NowMs())
+	o := locallog.AppendOptions{Origin: locallog.OriginPromotion, LeaderEpoch: l.LeaderEpoch()}
+	_, err := l.AppendRecords(marker, o)
 	return err
 }

@@ -23,7 +23,7 @@ type target interface {
 	// Store durably replaces kaas-mirror, publishes it and raises LeaderEpoch to its serving epoch.
 	Store(*checkpoint.Mirror) error
 	// Append writes checked batches of one epoch that begin at the log end and have no gap.
-	Append(run []byte, info validate.Info) error
+	Append(run *validate.Checked) error
 	// CopyGap moves the log end from one offset to another, without batches for those between.
 	CopyGap(from, to int64, epoch int32, timestampMs int64) error
 	// Wrap adds the partition's name to an error.

@@ -35,12 +35,12 @@ func (l *testLog) Store(m *checkpoint.Mirror) error {
 	return l.storeErr
 }
 
-func (l *testLog) Append(run []byte, info validate.Info) error {
-	v := batch.View(run)
+func (l *testLog) Append(run *validate.Checked) error {
+	v := batch.View(run.Records)
 	if v.PartitionLeaderEpoch() >= l.LeaderEpoch() {
 		return errors.New("the serving epoch is not above the batch's")
 	}
-	l.runs = append(l.runs, [2]int64{v.BaseOffset(), v.BaseOffset() + info.Records})
+	l.runs = append(l.runs, [2]int64{v.BaseOffset(), v.BaseOffset() + run.Offsets})
 	return nil
 }
 
