@@ -298,7 +298,7 @@ func knownTimestamp(timestamp int64, version int16) bool {
 func epochOfOffset(log *logstore.Partition, offset int64) (int32, bool) {
 	for epoch := log.Mirrored().RecordEpoch(); epoch >= 0; {
 		// The largest epoch below this one ends where this one begins.
-		previous, end := log.EndOffsetForEpoch(epoch - 1)
+		previous, end := log.Epochs().EndOffset(epoch - 1)
 		if previous < 0 || end <= offset {
 			return epoch, true
 		}

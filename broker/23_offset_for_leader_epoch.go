@@ -139,5 +139,5 @@ func endOffsetForEpoch(log *logstore.Partition, epoch int32) (found int32, end i
 	case epoch == current:
 		return epoch, log.LogEndOffset() // also of a log that nobody has written to
 	}
-	return log.EndOffsetForEpoch(epoch)
+	return log.Epochs().EndOffset(epoch)
 }

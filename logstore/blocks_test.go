@@ -212,7 +212,7 @@ func TestForgetDropsThePreparedBlock(t *testing.T) {
 	last := r.partitions[largeRoundLogs-1]
 	before := r.pipeline.Counters.JournalBytes.Load()
 	r.round(func() {
-		last.Sync()
+		last.Files().Sync()
 		if err := r.pipeline.Forget(commit.AllSegments, last.Commits()); err != nil {
 			t.Error(err)
 		}

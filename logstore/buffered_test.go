@@ -227,7 +227,7 @@ func TestEventLoopsDoNotWaitForAFrozenVolume(t *testing.T) {
 	<-blocked
 	expect("behind a blocked write", p, onLoop, ErrWouldBlock)
 	p.WhenCommitted(&Waiter{Offset: 2, Done: func(*Waiter, error) {}})
-	if _, end := p.EndOffsetForEpoch(0); end != 2 || !slices.Equal(values(t, p, 0, ReadUncommitted), []string{value}) {
+	if _, end := p.Epochs().EndOffset(0); end != 2 || !slices.Equal(values(t, p, 0, ReadUncommitted), []string{value}) {
 		t.Errorf("the epoch ends at %d, or the committed record is unreadable", end)
 	}
 	uptime.Add(int64(limits.CommitStalledMs * time.Millisecond))
@@ -263,7 +263,7 @@ func TestSyncOnAFullVolumeLeavesBufferedRecordsInTheJournal(t *testing.T) {
 	putAwaited(t, p, records("a"))
 	full.Store(true)
 	h.s.checkpoint()
-	if err := p.SyncAll(); !errors.Is(err, locallog.ErrNotInFiles) || p.Err() != nil || p.Progress.RecoveryPoint.Load() != 0 {
+	if err := p.Files().SyncAll(); !errors.Is(err, locallog.ErrNotInFiles) || p.Err() != nil || p.Progress.RecoveryPoint.Load() != 0 {
 		t.Errorf("%v; offline: %v; recovery point %d", err, p.Err(), p.Progress.RecoveryPoint.Load())
 	}
 	if _, err := p.AppendRecords(records("refused"), AppendOptions{AwaitsCommit: true}); !errors.Is(err, syscall.ENOSPC) {

@@ -91,7 +91,7 @@ func (s *Store) endJournals(ctx context.Context, all []*Partition) error {
 	}
 	for _, p := range all {
 		if p.Synced() < p.DurableOffset() {
-			p.Sync()
+			p.Files().Sync()
 		}
 		if p.Synced() < p.DurableOffset() {
 			whole[p.logDir()] = false // it failed, and its records stand in the journal only

@@ -42,9 +42,9 @@ func TestEpochWithRecordsLeavesNoGap(t *testing.T) {
 	h := start(t)
 	p := h.partition("t")
 	put(t, p, records("old"))
-	p.RaiseLeaderEpoch(restored)
+	p.Epochs().Raise(restored)
 	put(t, p, records("new"))
-	p.RaiseLeaderEpoch(restored + 1)
+	p.Epochs().Raise(restored + 1)
 	h.restart()
 	if next := put(t, h.partition("t"), records("next")).BaseOffset; next != 2 {
 		t.Errorf("the log goes on at offset %d", next)

@@ -51,7 +51,7 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 		acked++
 	}
 	one()
-	p.Sync() // the directory: from now on the journal is enough
+	p.Files().Sync() // the directory: from now on the journal is enough
 	for one(); p.Synced() == int64(acked); one() {
 		if acked == 1000 {
 			t.Fatal("the journal is not used")

@@ -129,7 +129,7 @@ func state(t testing.TB, p *Partition) (string, error) {
 	newest, ok, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted)
 	fmt.Fprintf(&b, "newest %+v %v\n", newest, ok)
 	for epoch := range int32(10) {
-		e, end := p.EndOffsetForEpoch(epoch)
+		e, end := p.Epochs().EndOffset(epoch)
 		fmt.Fprintf(&b, "epoch %d: %d %d\n", epoch, e, end)
 	}
 	return b.String(), err

@@ -15,7 +15,7 @@ import (
 func expectEndsBehindGaps(t *testing.T, p *Partition, ends map[int32]int64) {
 	t.Helper()
 	for epoch, want := range ends {
-		_, end := p.EndOffsetForEpoch(epoch)
+		_, end := p.Epochs().EndOffset(epoch)
 		if got, err := p.Mirrored().EndOfGap(end, false); got != want || err != nil {
 			t.Errorf("epoch %d ends at %d (%v), want %d", epoch, got, err, want)
 		}

@@ -212,7 +212,7 @@ func TestLocalRetentionByTimeRollsTheActiveSegment(t *testing.T) {
 			t.Fatalf("a gap in the sequence: %v", err)
 		}
 		for epoch, want := range []int64{3, 6, 7} {
-			if found, end := l.p.EndOffsetForEpoch(int32(epoch)); found != int32(epoch) || end != want {
+			if found, end := l.p.Epochs().EndOffset(int32(epoch)); found != int32(epoch) || end != want {
 				t.Fatalf("epoch %d: %d ends at %d", epoch, found, end)
 			}
 		}

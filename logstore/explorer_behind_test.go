@@ -62,11 +62,11 @@ func exploreWriteBehind(volume vfs.WriteBehind) func(*testing.T, *explorer) {
 			refusals.Store(counts[i])
 			for refusals.Load() > 0 {
 				n.produceRetrying(2)
-				n.p.Sync()
+				n.p.Files().Sync()
 			}
 		}
 		n.produceRetrying(1)
-		testutil.Eventually(t, n.p.SyncAll)
+		testutil.Eventually(t, n.p.Files().SyncAll)
 		x.step("the stop")
 		x.disarm()
 		n.expectAll()
@@ -84,7 +84,7 @@ func exploreThinPool(t *testing.T, x *explorer) {
 	x.armed.Store(true)
 	succeed(t, x.m.FailWriteBack(firstLog(n.p), unix.ENOSPC))
 	x.step("the sync that gets the error")
-	n.p.Sync()
+	n.p.Files().Sync()
 	n.produceRetrying(2)
 	x.disarm()
 	n.expectAll()

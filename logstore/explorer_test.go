@@ -365,7 +365,7 @@ func exploreWriteBack(t *testing.T, x *explorer) {
 	x.fault.Store(&fault)
 	x.armed.Store(true)
 	failing.Store(true)
-	n.p.Sync()
+	n.p.Files().Sync()
 	if err := n.p.Err(); !errors.Is(err, ErrStorage) {
 		t.Fatalf("after a failed write-back: %v", err)
 	}
@@ -391,7 +391,7 @@ func exploreRemoved(t *testing.T, x *explorer) {
 	n.segmentBytes = 1 << 20 // a roll has the files synced
 	n.open()
 	n.produce(3)
-	n.p.Sync()
+	n.p.Files().Sync()
 	n.model.journalRemoved.Store(true)
 	for half, name := range journal.Names {
 		if err := x.m.Remove("/data/" + name); err != nil {
@@ -403,7 +403,7 @@ func exploreRemoved(t *testing.T, x *explorer) {
 			awaitWriteBack(n.t, n.h.s.dirs[0].Commits)
 		}
 		x.disarm()
-		n.p.Sync()
+		n.p.Files().Sync()
 	}
 }
 

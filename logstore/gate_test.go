@@ -68,7 +68,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 	if _, _, err := p.Reader().OffsetForTimestamp(t.Context(), 0, ReadUncommitted); !errors.Is(err, ErrStalled) {
 		t.Errorf("lookup by time: %v", err)
 	}
-	if epoch, end := p.EndOffsetForEpoch(0); epoch != 0 || end != 1 {
+	if epoch, end := p.Epochs().EndOffset(0); epoch != 0 || end != 1 {
 		t.Errorf("epoch %d ends at %d", epoch, end)
 	}
 	committed := make(chan error, 1)

@@ -85,7 +85,7 @@ func (s *Store) EnsureIn(logDir string, l Lead, c Config) (*Partition, error) {
 	}
 	p, err := s.ensure(l.key(), l.TopicID, c, d)
 	if err == nil {
-		p.RaiseLeaderEpoch(l.LeaderEpoch)
+		p.Epochs().Raise(l.LeaderEpoch)
 	}
 	return p, err
 }
@@ -110,7 +110,7 @@ func (s *Store) Adopt(logDir string, l Lead, c Config) (*Partition, error) {
 		p, err = s.admit(d, l, c)
 	}
 	if err == nil {
-		p.RaiseLeaderEpoch(l.LeaderEpoch)
+		p.Epochs().Raise(l.LeaderEpoch)
 	}
 	return p, err
 }

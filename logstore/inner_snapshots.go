@@ -23,7 +23,7 @@ const (
 func (s *Store) snapshotLimitBytes() int64 {
 	total := int64(0)
 	for _, p := range s.All() {
-		total += p.BytesSinceSnapshot()
+		total += p.Files().BytesSinceSnapshot()
 	}
 	if total > snapshotBacklogBytes {
 		return snapshotSoonerBytes
@@ -41,7 +41,7 @@ func (s *Store) writeInnerSnapshots(bytes int64) {
 		if s.shared.stopping() {
 			return
 		}
-		if p.BytesSinceSnapshot() <= bytes || p.Err() != nil {
+		if p.Files().BytesSinceSnapshot() <= bytes || p.Err() != nil {
 			continue
 		}
 		edit := p.BeginEditAnyway() // the directory keeps its name meanwhile

@@ -18,7 +18,7 @@ func newJanitor(s *Store) *janitor.Janitor[*locallog.Log] {
 			s.compactor.Rolled(&partitionOf(l).Compaction)
 		},
 		Each:      pacedSeals,
-		MakeSpare: (*locallog.Log).MakeSpare,
+		MakeSpare: func(l *locallog.Log) { l.Files().MakeSpare() },
 		Remove:    s.segments.Reclaim.Remove,
 		DiskFull:  s.diskFull,
 		Reindexed: s.rewriteIndexes,
@@ -79,7 +79,7 @@ func (s *Store) giveBackAhead(full bool) {
 		return
 	}
 	for _, p := range s.All() {
-		if err := p.FreePreallocated(full); err != nil {
+		if err := p.Files().FreePreallocated(full); err != nil {
 			p.Logger().Warn("cannot free preallocated space", "error", err)
 		}
 	}

@@ -270,7 +270,7 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	}
 	add()
 	h.s.checkpoint()
-	p.Sync()
+	p.Files().Sync()
 	if err := roll(p, h.s.nowMs()); err != nil {
 		t.Error(err)
 	}
@@ -282,7 +282,7 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	}
 	holding.Store(true)
 	var work sync.WaitGroup
-	work.Go(p.Sync)
+	work.Go(p.Files().Sync)
 	<-began
 	if got := ask(); got != commit.Files {
 		t.Errorf("while the directory is synced, nothing appended: %d", got)
@@ -492,7 +492,7 @@ func TestNoSyncSucceedsAfterOneThatFailed(t *testing.T) {
 		return nil
 	}).partition("a")
 	put(t, p, records("in the file"))
-	p.Sync()
+	p.Files().Sync()
 	put(t, p, records("in the journal"))
 	failing.Store(true)
 	for turn := range 2 {
@@ -500,10 +500,10 @@ func TestNoSyncSucceedsAfterOneThatFailed(t *testing.T) {
 			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.Synced())
 		}
 	}
-	p.Sync()
+	p.Files().Sync()
 	testutil.Eventually(t, p.Err)
 	put(t, p, records("after"))
-	if p.Sync(); p.Synced() != 3 {
+	if p.Files().Sync(); p.Synced() != 3 {
 		t.Errorf("%d of 3 records are synced after the recovery: %v", p.Synced(), p.Err())
 	}
 	expect(t, p, "in the file", "in the journal", "after")

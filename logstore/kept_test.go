@@ -37,7 +37,7 @@ func TestJournalOfABrokenPartition(t *testing.T) {
 		h.makeJournals()
 		for _, topic := range []string{"broken", "well"} {
 			put(t, h.partition(topic), records("0"))
-			h.partition(topic).Sync()
+			h.partition(topic).Files().Sync()
 			put(t, h.partition(topic), records("1"))
 			if p := h.partition(topic); p.Synced() != 1 {
 				t.Fatalf("%s is synced up to %d: the test proves nothing", topic, p.Synced())
@@ -116,7 +116,7 @@ func TestHalfIsNotReusedWhileItIsNeeded(t *testing.T) {
 	h.makeJournals()
 	bad, well := h.partition("bad"), h.partition("well")
 	put(t, bad, records("0"))
-	bad.Sync()
+	bad.Files().Sync()
 	failing.Store(true)
 	want := []string{"0", "1", "2"}
 	for _, value := range want[1:] {

@@ -110,8 +110,8 @@ func TestKnownDamageIsNotServed(t *testing.T) {
 				}
 			}
 			check(6, 8)
-			p.CloseIdle(false)
-			p.CloseIdle(false)
+			p.Files().CloseIdle(false)
+			p.Files().CloseIdle(false)
 			check(6, 8)
 			other := map[string]string{"/a": "/b", "/b": "/a"}[p.Dir().Path]
 			testutil.Must(t, h.s.MoveTo("t", 0, other))

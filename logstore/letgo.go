@@ -15,13 +15,13 @@ func (s *Store) letGo() {
 	all := s.All()
 	s.segments.SweepMaps(len(all), func(i int) *segment.List { return all[i].Segments() })
 	for _, p := range all {
-		p.CloseIdle(false)
+		p.Files().CloseIdle(false)
 	}
 	for _, p := range all {
 		if s.segments.Enough() {
 			break
 		}
-		p.CloseIdle(true)
+		p.Files().CloseIdle(true)
 	}
 	s.segments.Settled()
 	s.segments.SweepAfter(sweepAllowance(len(all)))

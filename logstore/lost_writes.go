@@ -31,7 +31,7 @@ func (s *Store) shareErrors(fsys vfs.FS) vfs.FS {
 	}
 	return vfs.ShareErrors(fsys, network, func(name string) {
 		if p := s.ownerOf(name); p != nil && p.Err() == nil {
-			go p.Sync() // it fails if records are at stake; the caller may hold any lock
+			go p.Files().Sync() // it fails if records are at stake; the caller may hold any lock
 		}
 	})
 }
@@ -45,10 +45,10 @@ func (s *Store) ownerOf(name string) *Partition {
 	return s.Get(topic, partition)
 }
 
-// checkWriteBack is Log.CheckWriteBack for the log of g.
+// checkWriteBack is Files.CheckWriteBack for the log of g.
 func (s *Store) checkWriteBack(g *segment.Segment) error {
 	if p := s.ownerOf(g.Path(layout.LogSuffix)); p != nil {
-		return p.CheckWriteBack(g)
+		return p.Files().CheckWriteBack(g)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func copyScript(p *Partition) error {
 
 	aborted, err := p.Reader().Aborted(nil, skippedTo, p.LogEndOffset(), nil)
 	m, want := p.Mirror().File, []AbortedTxn{{ProducerID: 2, FirstOffset: skippedTo + 1, LastOffset: skippedTo + 2, LastStableOffset: skippedTo + 3}}
-	epoch, end := p.EndOffsetForEpoch(9)
+	epoch, end := p.Epochs().EndOffset(9)
 	if !slices.Equal(aborted, want) || p.LogStartOffset() != skippedTo || p.LastStableOffset() != skippedTo+3 ||
 		epoch != 3 || end != skippedTo+2 || m.PromotedAt != end || len(m.Aborted) != 1 || m.SkippedOffsets != skippedTo-1 {
 		return errors.Join(err, fmt.Errorf("start %d, stable offset %d, epoch %d ends at %d, aborted %+v, file %+v",

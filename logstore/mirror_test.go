@@ -63,7 +63,7 @@ func copiedBatches(t testing.TB, p *Partition) (all []byte) {
 
 func expectEpochEnd(t *testing.T, p *Partition, asked, epoch int32, end int64) {
 	t.Helper()
-	if gotEpoch, gotEnd := p.EndOffsetForEpoch(asked); gotEpoch != epoch || gotEnd != end {
+	if gotEpoch, gotEnd := p.Epochs().EndOffset(asked); gotEpoch != epoch || gotEnd != end {
 		t.Errorf("epoch %d: got epoch %d with end %d, want %d with end %d", asked, gotEpoch, gotEnd, epoch, end)
 	}
 }
@@ -217,13 +217,13 @@ func TestPartitionWithRecordsBecomesNoCopy(t *testing.T) {
 func TestServingEpochStaysOutOfTheTable(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.partition("t", following).RaiseLeaderEpoch(7) // as in a cluster, before the copy begins
+	h.partition("t", following).Epochs().Raise(7) // as in a cluster, before the copy begins
 	p := h.newCopy()
 	if p.Mirrored().RecordEpoch() != -1 || p.LeaderEpoch() <= 9 {
 		t.Fatalf("a new copy has the epochs %d and %d", p.Mirrored().RecordEpoch(), p.LeaderEpoch())
 	}
 	copyIn(t, p, placed(0, 3, records("a")), placed(1, 5, records("b")))
-	p.RaiseLeaderEpoch(p.LeaderEpoch() + 1)
+	p.Epochs().Raise(p.LeaderEpoch() + 1)
 	expectEpochEnd(t, p, 3, 3, 1)
 	expectEpochEnd(t, p, 4, 3, 1)
 	expectEpochEnd(t, p, 9, 5, 2)

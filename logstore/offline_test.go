@@ -47,7 +47,7 @@ func newLosingLog(t *testing.T, network bool) *losingLog {
 	put(t, l.p, records(losingRecords[0]))
 	l.s.checkpoint()
 	put(t, l.p, records(losingRecords[1]))
-	l.p.Sync()
+	l.p.Files().Sync()
 	put(t, l.p, records(losingRecords[2]))
 	put(t, l.p, records(losingRecords[3]))
 	return l
@@ -59,7 +59,7 @@ func (l *losingLog) loseWrites() {
 
 func (l *losingLog) failSync() {
 	l.loseWrites()
-	l.p.Sync()
+	l.p.Files().Sync()
 	if l.p.Err() == nil {
 		l.t.Fatal("the sync succeeded")
 	}
@@ -307,7 +307,7 @@ func TestHalfCreatedFilesAreReplaced(t *testing.T) {
 			end := p.HighWatermark()
 			testutil.Eventually(t, func() error {
 				if p.Synced() < p.DurableOffset() {
-					p.Sync()
+					p.Files().Sync()
 				}
 				_, err := checkpointer.Advance(&p.Log)
 				return errors.Join(err, h.s.writeCheckpoints(p.logDir(), nil))

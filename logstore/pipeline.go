@@ -143,5 +143,5 @@ func (s *Store) VolumeLoads() []VolumeLoad {
 // offline or not open there.
 func (s *Store) WriteBuffered(logDir, topic string, partition int32) bool {
 	p := s.Get(topic, partition)
-	return p != nil && p.WriteTail() && p.Dir().Path == logDir
+	return p != nil && p.Files().WriteTail() && p.Dir().Path == logDir
 }

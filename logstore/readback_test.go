@@ -84,9 +84,9 @@ func TestRecordsInUnwrittenBlocksAreKept(t *testing.T) {
 				config := func(c *Config) { c.FlushMessages = messages }
 				p := d.partition("a", config)
 				put(t, p, records("before"))
-				p.Sync()
+				p.Files().Sync()
 				put(t, p, records(severalBlocks))
-				d.failSync(layout.LogSuffix, p.Sync)
+				d.failSync(layout.LogSuffix, p.Files().Sync)
 				restore(d, p)
 				put(t, d.partition("a", config), records("after"))
 				d.stop()
@@ -102,7 +102,7 @@ func TestBatchOfAFailedCommitIsDurableIfAStartKeepsIt(t *testing.T) {
 	d := newUnwrittenDisk(t)
 	p := d.partition("a")
 	put(t, p, records("in the journal"))
-	p.Sync()
+	p.Files().Sync()
 	large := strings.Repeat("v", policy.MaxEntryBytes)
 	d.failSync(layout.LogSuffix, func() {
 		_, err := p.AppendRecords(produced(7, 0, 0, false, large), AppendOptions{})
@@ -123,7 +123,7 @@ func TestJournalIsKeptOverAFailureAtEachStepOfTheCopy(t *testing.T) {
 		d := newUnwrittenDisk(t)
 		p := d.partition("a")
 		put(t, p, records(severalBlocks))
-		d.failSync(layout.LogSuffix, p.Sync)
+		d.failSync(layout.LogSuffix, p.Files().Sync)
 		var count atomic.Int64
 		fail := func(op vfs.Op) error {
 			if count.Add(1) != step {
@@ -174,7 +174,7 @@ func TestTransactionIndexInUnwrittenBlocksIsReplaced(t *testing.T) {
 		marker := batch.EndTxnMarker(nil, 7, 0, false, 1, 1000)
 		_, err := p.AppendRecords(marker, AppendOptions{Origin: OriginCoordinator})
 		succeed(t, err)
-		p.Sync()
+		p.Files().Sync()
 	})
 	d.crash()
 	d.expectOnDisk(layout.SegmentFile(p.Path(), 0, layout.TxnIndexSuffix))

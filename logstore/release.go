@@ -85,7 +85,7 @@ func (p *Partition) checkDestination(incoming string) error {
 // prepareRelease makes the directory complete by itself. Nothing that it writes is wrong if the partition
 // stays. Appends are paused.
 func (p *Partition) prepareRelease() error {
-	if err := p.SyncAll(); err != nil {
+	if err := p.Files().SyncAll(); err != nil {
 		return err
 	}
 	if err := p.leaveJournal(); err != nil {

@@ -18,7 +18,7 @@ import (
 func (s *Store) setStray(p *Partition) (aside string, err error) {
 	s.mover.Cancel(&p.Log)
 	p.Pause(true)
-	if err = p.SyncAll(); err == nil {
+	if err = p.Files().SyncAll(); err == nil {
 		err = p.logDir().Commits.Forget(commit.AllSegments, p.Commits())
 	}
 	if err == nil {

@@ -209,10 +209,10 @@ func TestPartOfAFailedWriteIsRemoved(t *testing.T) {
 func TestExternalTruncation(t *testing.T) {
 	t.Parallel()
 	for name, notice := range map[string]func(t *testing.T, p *Partition){
-		"sync": func(_ *testing.T, p *Partition) { p.Sync() },
+		"sync": func(_ *testing.T, p *Partition) { p.Files().Sync() },
 		"sync after an append has restored the length": func(t *testing.T, p *Partition) {
 			put(t, p, records("late"))
-			p.Sync()
+			p.Files().Sync()
 		},
 		"roll": func(t *testing.T, p *Partition) {
 			c := *p.Config()
@@ -235,7 +235,7 @@ func TestExternalTruncation(t *testing.T) {
 			kept := fill(t, p, 0, 20)
 			file, size := activeLog(p), p.SizeBytes()
 			put(t, p, records("synced and lost"))
-			p.Sync()
+			p.Files().Sync()
 			put(t, p, records("lost"))
 			testutil.Must(t, os.Truncate(file, size))
 			skipped.Add(int64(time.Second))

@@ -278,12 +278,12 @@ func TestStateOfRemoteSegmentsSurvivesLostFiles(t *testing.T) {
 				var h history
 				p := a.create()
 				for epoch, count := range []int{4, 4, 4} {
-					p.RaiseLeaderEpoch(int32(epoch))
+					p.Epochs().Raise(int32(epoch))
 					h.write(t, p, count)
 				}
 				err := roll(p, a.s.nowMs()) // between the record at offset 11 and its abort marker
 				succeed(t, err)
-				p.RaiseLeaderEpoch(3)
+				p.Epochs().Raise(3)
 				h.write(t, p, 4)
 				bucket.evictScripted(t, p)
 				list, err := remotelog.Read(m, p.Path())

@@ -224,8 +224,8 @@ func (h *history) readAll(p *Partition) (map[int64]bool, error) {
 			if offset < next || offset < int64(len(h.epochs)) && h.epochs[offset] >= 0 && h.epochs[offset] != epoch {
 				return nil, fmt.Errorf("offset %d of leader epoch %d was read at offset %d", offset, epoch, next)
 			}
-			_, before := p.EndOffsetForEpoch(epoch - 1)
-			if found, end := p.EndOffsetForEpoch(epoch); found != epoch || end <= offset || before > offset {
+			_, before := p.Epochs().EndOffset(epoch - 1)
+			if found, end := p.Epochs().EndOffset(epoch); found != epoch || end <= offset || before > offset {
 				return nil, fmt.Errorf("offset %d has leader epoch %d, but epoch %d has [%d, %d)", offset, epoch, found, before, end)
 			}
 			seen[offset], next, err = v.RecordCount() > 0, v.LastOffset()+1, v.Validate()

@@ -218,7 +218,7 @@ func TestLeaderEpochs(t *testing.T) {
 	check := func(when string) {
 		t.Helper()
 		for _, c := range [][3]int64{{-2, -2, 0}, {-1, -1, -1}, {0, 0, 2}, {1, 0, 2}, {2, 2, 5}, {3, 2, 5}, {4, 2, 5}, {5, 5, 6}, {6, -1, -1}} {
-			if e, end := p.EndOffsetForEpoch(int32(c[0])); int64(e) != c[1] || end != c[2] {
+			if e, end := p.Epochs().EndOffset(int32(c[0])); int64(e) != c[1] || end != c[2] {
 				t.Errorf("%s: epoch %d: %d ends at %d, want %d, %d", when, c[0], e, end, c[1], c[2])
 			}
 		}

@@ -32,7 +32,7 @@ func onDroppingVolume(t *testing.T) (*harness, *droppingVolume) {
 	})
 	d.p = h.partition("a")
 	put(t, d.p, records("synced"))
-	d.p.Sync()
+	d.p.Files().Sync()
 	d.set(d.report, nil)
 	return h, d
 }
@@ -114,7 +114,7 @@ func TestSyncDoesNotCountIfAWriteHasTakenItsError(t *testing.T) {
 		return d.report(op)
 	}, nil)
 	edit := d.p.BeginEditAnyway() // the recovery waits, so that the sync ends first
-	d.p.Sync()
+	d.p.Files().Sync()
 	edit.End()
 	d.awaitRecovery()
 	h.restart()

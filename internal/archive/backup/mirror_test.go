@@ -101,7 +101,7 @@ func goesOnFollowing(t *testing.T, p *logstore.Partition) {
 	if _, err := p.AppendRecords(oneBatch(0, nil, nil), logstore.AppendOptions{}); !errors.Is(err, logstore.ErrMirrored) {
 		t.Errorf("an append gets %v", err)
 	}
-	if epoch, end := p.EndOffsetForEpoch(p.LeaderEpoch()); epoch != sourceEpoch || end != copiedEnd {
+	if epoch, end := p.Epochs().EndOffset(p.LeaderEpoch()); epoch != sourceEpoch || end != copiedEnd {
 		t.Errorf("the last epoch is %d, and ends at %d", epoch, end)
 	}
 	commit := batch.EndTxnMarker(nil, sourceProducer, 0, true, 0, 1)
@@ -183,7 +183,7 @@ func TestPromotionBetweenCuts(t *testing.T) {
 				_, err := p.AppendRecords(oneBatch(0, nil, nil), logstore.AppendOptions{LeaderEpoch: p.LeaderEpoch()})
 				testutil.Must(t, err)
 				// A consumer that has read further at the source goes back to the promotion.
-				epoch, end := p.EndOffsetForEpoch(sourceEpoch)
+				epoch, end := p.Epochs().EndOffset(sourceEpoch)
 				if want := m.log.Mirror().File.PromotedAt; epoch != sourceEpoch || end != want {
 					t.Errorf("epoch %d ends at %d, want %d at %d", epoch, end, sourceEpoch, want)
 				}

@@ -190,7 +190,7 @@ func TestRestoreReadsEachObjectOnceAndTakesTheBucket(t *testing.T) {
 	testutil.Must(t, err)
 
 	p := openRestored(t, o.LogDirs[0]).Get("t", 0)
-	if epoch, end := p.EndOffsetForEpoch(500); p.LeaderEpoch() < 100_000 || p.LogEndOffset() != 9 || epoch != 0 || end != 9 {
+	if epoch, end := p.Epochs().EndOffset(500); p.LeaderEpoch() < 100_000 || p.LogEndOffset() != 9 || epoch != 0 || end != 9 {
 		t.Errorf("the log ends at %d in epoch %d, and epoch 500 is epoch %d up to %d", p.LogEndOffset(), p.LeaderEpoch(), epoch, end)
 	}
 }

@@ -58,7 +58,7 @@ func writeFinal(c locallog.Checkpoint, final locallog.Final) error {
 		}
 		c.FinalWritten(final)
 	}
-	if l.NeedsCheckpoint() {
+	if l.Files().NeedsCheckpoint() {
 		if _, err := advance(c); err != nil {
 			return err
 		}

@@ -13,7 +13,7 @@ import (
 // Advance moves the recovery point up to what is synced, and reports whether it has written
 // anything. The caller then records the point with Env.WriteOffsets.
 func Advance(l *locallog.Log) (changed bool, err error) {
-	if !l.NeedsCheckpoint() || l.Err() != nil {
+	if !l.Files().NeedsCheckpoint() || l.Err() != nil {
 		return false, nil
 	}
 	c := l.BeginCheckpoint()
@@ -91,7 +91,7 @@ func WriteInnerSnapshot(l *locallog.Log) error {
 	encoded := c.Encode(s.Producers) // before any return, because later snapshots wait for that
 	end := s.End.Offset
 	if l.Synced() < end {
-		l.Sync()
+		l.Files().Sync()
 	}
 	if _, written, err := writeIndexesAndEpochs(c); !written {
 		return err

@@ -85,7 +85,7 @@ func snapshotName(l *locallog.Log, offset int64) string {
 func WriteStateBefore(l *locallog.Log, end int64) error {
 	c := l.BeginCheckpoint()
 	defer c.End()
-	if _, unwritten := l.Unwritten(); len(unwritten) > 0 && unwritten[0].BaseOffset < end {
+	if _, unwritten := l.Files().Unwritten(); len(unwritten) > 0 && unwritten[0].BaseOffset < end {
 		if err := WriteSealsIn(c); err != nil {
 			return err
 		}

@@ -146,7 +146,7 @@ func (v *Pipeline) filled() float64 {
 
 // prepareHalf is the worker's job after a switch: it frees the inactive half, and grows it.
 func (v *Pipeline) prepareHalf(half int, wantedBytes int64) {
-	v.writeBack(v.needed(half), v.filled)
+	v.background.writeBack(v.needed(half), v.filled)
 	v.mu.Lock()
 	grow := v.state == Ready && v.free(half)
 	v.mu.Unlock()
@@ -170,7 +170,7 @@ func (v *Pipeline) growInSteps(half int, wantedBytes int64) error {
 		}
 		bytes := min(v.meter.estimate().SliceBytes(), wantedBytes-grown)
 		var err error
-		v.runStep(step, func() { err = v.writeZeros(j, half, bytes) })
+		v.background.runStep(step, func() { err = v.writeZeros(j, half, bytes) })
 		if err != nil {
 			return err
 		}

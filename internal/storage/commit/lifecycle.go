@@ -130,7 +130,7 @@ func (v *Pipeline) Retire() error { return v.retire(false) }
 func (v *Pipeline) retire(byWorker bool) error {
 	if v.Status().State == Failed {
 		for _, d := range v.needed(0, 1) {
-			v.writeBackWhole(d.log)
+			v.background.writeBackWhole(d.log)
 		}
 	}
 	v.takeTurn()

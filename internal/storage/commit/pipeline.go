@@ -44,9 +44,9 @@ type Pipeline struct {
 	meter       meter
 	spacing     spacing
 	space       space
+	background  backgroundWriter
 	waves       waves
 	rolls       waves
-	rollsDue    time.Duration // belongs to the goroutine of rolls
 	cohort      cohort
 	fileWriters chan struct{}
 	queue       *semaphore.Weighted
@@ -70,9 +70,6 @@ type Pipeline struct {
 	// prepared says that the round's next block was made in its last turn, and is still valid.
 	// +checklocks:turn
 	prepared bool
-
-	// stepMu makes the steps of all background writers take turns.
-	stepMu sync.Mutex
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -113,12 +110,13 @@ func New(o Options) *Pipeline {
 		blocks:      [2]*block{newBlock(o.Network), newBlock(o.Network)},
 		held:        [2]map[*Member]Point{{}, {}},
 	}
+	v.background.pipeline, v.waves.pipeline, v.rolls.pipeline = v, v, v
 	v.group = o.Committer.NewGroup(v.round)
 	v.group.BeforeRound = func() { v.spacing.beforeRound(o.Clock) }
-	v.waves.group = o.Committer.NewGroup(v.wave)
+	v.waves.group = o.Committer.NewGroup(v.waves.commit)
 	v.waves.group.OwnFiles = true
-	v.rolls.group = o.Committer.NewGroup(v.commitRolls)
-	v.rolls.group.BeforeRound = v.beforeRolls
+	v.rolls.group = o.Committer.NewGroup(v.rolls.commitRolls)
+	v.rolls.group.BeforeRound = v.rolls.beforeRolls
 	v.rolls.group.OwnFiles = true
 	return v
 }

@@ -22,16 +22,18 @@ func (v *Pipeline) toWholeSync(tasks []*groupcommit.Task, i int, estimate policy
 // commitRolls syncs the files and directories of logs together, and then pauses. Logs with an even
 // load roll at about the same time. One by one, they would keep the file system committing, and
 // all appends waiting.
-func (v *Pipeline) commitRolls(tasks []*groupcommit.Task) {
-	v.writeWave(&v.rolls, tasks)
+func (w *waves) commitRolls(tasks []*groupcommit.Task) {
+	v := w.pipeline
+	w.write(tasks)
 	began := v.Clock()
-	v.syncWave(&v.rolls)
+	w.sync()
 	now := v.Clock()
-	v.rollsDue = now + policy.RollRest(now-began, v.busyLogs())
+	w.rollsDue = now + policy.RollRest(now-began, v.busyLogs())
 }
 
-func (v *Pipeline) beforeRolls() {
-	if rest := v.rollsDue - v.Clock(); rest > 0 {
+func (w *waves) beforeRolls() {
+	v := w.pipeline
+	if rest := w.rollsDue - v.Clock(); rest > 0 {
 		v.rest(rest)
 	}
 }

@@ -226,7 +226,7 @@ func (r *round) announce(b *block, err error) {
 		}
 		return
 	}
-	b.forEach(outcome{err: err, pipeline: r.Pipeline, earlyBytes: r.earlyBytes(r.estimate)}, announce)
+	b.forEach(outcome{err: err, pipeline: r.Pipeline, earlyBytes: r.background.earlyBytes(r.estimate)}, announce)
 }
 
 func announce(c *Commit, o outcome) {
@@ -235,7 +235,7 @@ func announce(c *Commit, o outcome) {
 		return
 	}
 	c.member.log.Announce(c.result)
-	o.pipeline.offerEarly(c.member, o.earlyBytes)
+	o.pipeline.background.offerEarly(c.member, o.earlyBytes)
 }
 
 // write appends a block to the journal, and notes what the active half holds now.

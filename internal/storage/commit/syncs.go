@@ -33,11 +33,13 @@ const (
 
 // waves is the state of a goroutine that commits logs in waves.
 type waves struct {
+	pipeline *Pipeline
 	group    *groupcommit.Group
 	parts    []wavePart
 	grown    []*wavePart
 	probes   int
 	probedAt time.Duration
+	rollsDue time.Duration // when the next wave of rolls may begin
 }
 
 // wavePart is a log in a wave.
@@ -88,24 +90,25 @@ func (v *Pipeline) syncWhole(log Log) (Result, int64) {
 	return result, bytes
 }
 
-// wave commits logs in their own files, with one commit of the file system for all. While that
+// commit makes logs durable in their own files, with one commit of the file system for all. While that
 // commit runs the volume moves no records, so for a short time the wave takes in what arrives.
-func (v *Pipeline) wave(tasks []*groupcommit.Task) {
-	w := &v.waves
+func (w *waves) commit(tasks []*groupcommit.Task) {
+	v := w.pipeline
 	until := v.Clock() + v.meter.estimate().WaveTime()
-	for v.writeWave(w, tasks) && v.Clock() < until {
+	for w.write(tasks) && v.Clock() < until {
 		tasks = v.Committer.TakeMore(w.group)
 	}
-	v.syncWave(w)
+	w.sync()
 	if v.Waves == WavesByModel && (w.probes < firstProbes || v.Clock()-w.probedAt >= probeInterval) {
 		w.probes++
 		w.probedAt = v.Clock()
-		v.probeLatency()
+		w.probeLatency()
 	}
 }
 
-// writeWave writes out what the wave's logs have appended, and reports whether there was anything.
-func (v *Pipeline) writeWave(w *waves, tasks []*groupcommit.Task) bool {
+// write writes out what the wave's logs have appended, and reports whether there was anything.
+func (w *waves) write(tasks []*groupcommit.Task) bool {
+	v := w.pipeline
 	for _, task := range tasks[len(w.parts):] {
 		m := task.Owner.(*Member)
 		w.parts = append(w.parts, wavePart{member: m, op: v.meter.begin(policy.FileSync, m.log.Unwritten())})
@@ -124,8 +127,9 @@ func (v *Pipeline) writeWave(w *waves, tasks []*groupcommit.Task) bool {
 	return len(w.grown) > 0
 }
 
-// syncWave commits what writeWave has written, and ends the wave.
-func (v *Pipeline) syncWave(w *waves) {
+// sync commits what was written, and ends the wave.
+func (w *waves) sync() {
+	v := w.pipeline
 	each(len(w.parts), v.Workers, func(i int) {
 		part := &w.parts[i]
 		result := part.member.log.SyncTo(part.end)
@@ -138,7 +142,8 @@ func (v *Pipeline) syncWave(w *waves) {
 
 // probeLatency measures a small write while the volume is idle between two waves. A load that has
 // only waves would otherwise never show that the volume is too fast for them.
-func (v *Pipeline) probeLatency() {
+func (w *waves) probeLatency() {
+	v := w.pipeline
 	v.takeTurn()
 	defer v.turn.Unlock()
 	if v.Status().State != Ready || v.journal.Room() < journal.Alignment {

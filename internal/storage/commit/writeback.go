@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"kaas/internal/storage/policy"
+	"kaas/internal/testkit/sharedwrites/sync"
 )
 
 const (
@@ -24,6 +25,15 @@ type debt struct {
 	end Point
 }
 
+// backgroundWriter sends the logs' bytes to their own files, in steps that leave the volume to the
+// commits in between.
+type backgroundWriter struct {
+	pipeline *Pipeline
+
+	// stepMu makes the steps of all its goroutines take turns.
+	stepMu sync.Mutex
+}
+
 // needed returns the logs that need the given halves.
 func (v *Pipeline) needed(halves ...int) (debts []debt) {
 	v.mu.Lock()
@@ -42,31 +52,33 @@ func (v *Pipeline) needed(halves ...int) (debts []debt) {
 // pace that commits can bear. Logs that fail at that go offline.
 func (v *Pipeline) WriteBack() {
 	began := v.Clock()
-	v.writeBack(v.needed(0, 1), func() float64 { return (v.Clock() - began).Seconds() / writeBackTime.Seconds() })
+	v.background.writeBack(v.needed(0, 1), func() float64 { return (v.Clock() - began).Seconds() / writeBackTime.Seconds() })
 }
 
 // writeBack sends the bytes of all logs, and only then syncs them. filled tells how urgent that is.
-func (v *Pipeline) writeBack(debts []debt, filled func() float64) {
+func (w *backgroundWriter) writeBack(debts []debt, filled func() float64) {
+	v := w.pipeline
 	fraction := func(count int) float64 { return float64(count) / float64(len(debts)) }
 	if !v.Split {
 		for done := 0; done < len(debts); {
-			step := v.stepOfHalf(fraction(done), filled())
-			done += v.runEach(step, debts[done:], step.Slices, func(d debt) { v.writeBackWhole(d.log) })
+			step := w.stepOfHalf(fraction(done), filled())
+			done += w.runEach(step, debts[done:], step.Slices, func(d debt) { w.writeBackWhole(d.log) })
 		}
 		return
 	}
 	for done := 0; done < len(debts); {
-		step := v.stepOfHalf(writeOutFraction*fraction(done), filled())
-		done += v.writeOutStep(step, debts[done:])
+		step := w.stepOfHalf(writeOutFraction*fraction(done), filled())
+		done += w.writeOutStep(step, debts[done:])
 	}
 	for done := 0; done < len(debts); {
-		step := v.stepOfHalf(writeOutFraction+(1-writeOutFraction)*fraction(done), filled())
+		step := w.stepOfHalf(writeOutFraction+(1-writeOutFraction)*fraction(done), filled())
 		count := min(step.Slices*syncsPerSlice, policy.MaxSlices)
-		done += v.runEach(step, debts[done:], count, func(d debt) { d.log.Announce(d.log.SyncTo(d.end)) })
+		done += w.runEach(step, debts[done:], count, func(d debt) { d.log.Announce(d.log.SyncTo(d.end)) })
 	}
 }
 
-func (v *Pipeline) stepOfHalf(done, filled float64) policy.Step {
+func (w *backgroundWriter) stepOfHalf(done, filled float64) policy.Step {
+	v := w.pipeline
 	if !v.committing() {
 		return policy.FullSpeed()
 	}
@@ -74,7 +86,8 @@ func (v *Pipeline) stepOfHalf(done, filled float64) policy.Step {
 }
 
 // writeOutStep spends a step on the first debts, and returns how many need no further step.
-func (v *Pipeline) writeOutStep(step policy.Step, debts []debt) (done int) {
+func (w *backgroundWriter) writeOutStep(step policy.Step, debts []debt) (done int) {
+	v := w.pipeline
 	sliceBytes := v.meter.estimate().SliceBytes()
 	budget := int64(step.Slices) * sliceBytes
 	left := budget
@@ -83,9 +96,9 @@ func (v *Pipeline) writeOutStep(step policy.Step, debts []debt) (done int) {
 		left -= max(debts[count].log.Unwritten(), sliceBytes)
 		count++
 	}
-	v.runEach(step, debts, count, func(d debt) {
+	w.runEach(step, debts, count, func(d debt) {
 		if !d.log.Written(d.end) {
-			v.writeOut(d.log, d.end, budget)
+			w.writeOut(d.log, d.end, budget)
 		}
 	})
 	for done < len(debts) && debts[done].log.Written(debts[done].end) {
@@ -94,20 +107,22 @@ func (v *Pipeline) writeOutStep(step policy.Step, debts []debt) (done int) {
 	return done
 }
 
-func (v *Pipeline) writeOut(log Log, needed Point, maxBytes int64) {
+func (w *backgroundWriter) writeOut(log Log, needed Point, maxBytes int64) {
+	v := w.pipeline
 	op := v.meter.begin(policy.Transfer, min(log.Unwritten(), maxBytes))
 	v.meter.end(op, log.WriteOut(needed, maxBytes))
 }
 
-func (v *Pipeline) writeBackWhole(log Log) {
+func (w *backgroundWriter) writeBackWhole(log Log) {
+	v := w.pipeline
 	result, _ := v.syncWhole(log)
 	log.Announce(result)
 }
 
 // runEach is a step that works on up to count debts in parallel. It returns their number.
-func (v *Pipeline) runEach(step policy.Step, debts []debt, count int, work func(debt)) int {
+func (w *backgroundWriter) runEach(step policy.Step, debts []debt, count int, work func(debt)) int {
 	count = min(count, len(debts))
-	v.runStep(step, func() {
+	w.runStep(step, func() {
 		if count == 1 {
 			work(debts[0])
 			return
@@ -118,8 +133,9 @@ func (v *Pipeline) runEach(step policy.Step, debts []debt, count int, work func(
 }
 
 // runStep does a piece of background work in its turn, and then leaves the volume to the commits.
-func (v *Pipeline) runStep(step policy.Step, work func()) {
-	v.stepMu.Lock()
+func (w *backgroundWriter) runStep(step policy.Step, work func()) {
+	v := w.pipeline
+	w.stepMu.Lock()
 	// A late step would starve the readers if they had to wait for it.
 	queued := step.Slices == 1 && v.enterQueue(queueSlots)
 	began := v.Clock()
@@ -128,7 +144,7 @@ func (v *Pipeline) runStep(step policy.Step, work func()) {
 	if queued {
 		v.queue.Release(queueSlots)
 	}
-	v.stepMu.Unlock()
+	w.stepMu.Unlock()
 	if rest > 0 && v.committing() {
 		v.rest(rest)
 	}
@@ -145,7 +161,8 @@ func (v *Pipeline) rest(d time.Duration) {
 	v.timers.Put(timer)
 }
 
-func (v *Pipeline) earlyBytes(estimate policy.Estimate) int64 {
+func (w *backgroundWriter) earlyBytes(estimate policy.Estimate) int64 {
+	v := w.pipeline
 	if !v.Split {
 		return wholeSyncBytes
 	}
@@ -157,7 +174,8 @@ func (v *Pipeline) earlyBytes(estimate policy.Estimate) int64 {
 
 // offerEarly queues a log that has a slice to write. Left in the page cache, its bytes would pile
 // up for the kernel or the next roll, which write them all at once.
-func (v *Pipeline) offerEarly(m *Member, earlyBytes int64) {
+func (w *backgroundWriter) offerEarly(m *Member, earlyBytes int64) {
+	v := w.pipeline
 	if m.log.Unwritten() < earlyBytes || m.early.Swap(true) {
 		return
 	}
@@ -165,31 +183,33 @@ func (v *Pipeline) offerEarly(m *Member, earlyBytes int64) {
 	defer v.mu.Unlock()
 	v.early = append(v.early, m)
 	if len(v.early) == 1 {
-		v.workers.Go(func() { v.writeEarly(m) })
+		v.workers.Go(func() { w.writeEarly(m) })
 	}
 }
 
 // writeEarly works through the queue, whose first member is m.
-func (v *Pipeline) writeEarly(m *Member) {
-	for ; m != nil; m = v.nextEarly() {
-		sliceBytes := v.earlyBytes(v.meter.estimate())
+func (w *backgroundWriter) writeEarly(m *Member) {
+	v := w.pipeline
+	for ; m != nil; m = w.nextEarly() {
+		sliceBytes := w.earlyBytes(v.meter.estimate())
 		bytes := m.log.Unwritten()
 		if bytes < sliceBytes/2 || v.stopping.Load() {
 			continue
 		}
 		step := policy.StepOfLog(bytes/sliceBytes, v.spacing.merging.Load())
-		v.runStep(step, func() {
+		w.runStep(step, func() {
 			if v.Split {
-				v.writeOut(m.log, Point{}, int64(step.Slices)*sliceBytes)
+				w.writeOut(m.log, Point{}, int64(step.Slices)*sliceBytes)
 			} else {
-				v.writeBackWhole(m.log)
+				w.writeBackWhole(m.log)
 			}
 		})
 	}
 }
 
 // nextEarly removes the first member of the queue and returns the next, or nil.
-func (v *Pipeline) nextEarly() *Member {
+func (w *backgroundWriter) nextEarly() *Member {
+	v := w.pipeline
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.early[0].early.Store(false)

@@ -51,7 +51,7 @@ func (c *Compactor) Plan(j *Job) (plan cleaner.Plan, ok bool) {
 // describe looks up the times of segments only where a lag is configured.
 func describe(l *locallog.Log, config *locallog.Config, list *segment.List) (cleaner.Log, error) {
 	if l.Synced() < list.Active().BaseOffset {
-		l.Sync() // a relaxed flush policy, or the journal, may leave that undone for long
+		l.Files().Sync() // a relaxed flush policy, or the journal, may leave that undone for long
 	}
 	described := cleaner.Log{
 		LogStartOffset:         l.LogStartOffset(),

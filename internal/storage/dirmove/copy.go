@@ -60,7 +60,7 @@ func (v *move) copyRecords(g *segment.Segment) error {
 // copyIndexes copies the index files and snapshots that will not change any more. Those of a large
 // log take longer than appends may be paused. The recovery rebuilds those of the active segment.
 func (v *move) copyIndexes() error {
-	all, unwritten := v.log.Unwritten()
+	all, unwritten := v.log.Files().Unwritten()
 	changing := map[*segment.Segment]bool{}
 	for _, g := range unwritten {
 		changing[g] = true

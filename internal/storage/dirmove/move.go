@@ -125,7 +125,7 @@ func (v *move) finish() error {
 func (v *move) leaveJournal() error {
 	l := v.log
 	if l.Synced() < l.LogEndOffset() {
-		l.Sync()
+		l.Files().Sync()
 	}
 	if err := l.Err(); err != nil {
 		return err

@@ -142,8 +142,8 @@ func (a *appendOp) runAdmitted() (AppendResult, error) {
 	}
 	defer d.LeaveAppend()
 	if l.tooManyFiles.Load() && l.tooManyFiles.Swap(false) {
-		l.Sync()
-		l.CloseIdle(true)
+		l.Files().Sync()
+		l.Files().CloseIdle(true)
 	}
 	return a.run()
 }

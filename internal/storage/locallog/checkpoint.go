@@ -32,7 +32,8 @@ func (l *Log) BeginCheckpoint() Checkpoint {
 func (c Checkpoint) End() { c.log.checkpointMu.Unlock() }
 
 // NeedsCheckpoint reports whether the files lack anything that a checkpoint writes.
-func (l *Log) NeedsCheckpoint() bool {
+func (f Files) NeedsCheckpoint() bool {
+	l := f.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	moved := l.Synced() != l.Progress.RecoveryPoint.Load()
@@ -47,7 +48,8 @@ type Seal struct {
 }
 
 // Unwritten returns the segment list, and those of its sealed segments whose files are not written.
-func (l *Log) Unwritten() (all, unwritten []*segment.Segment) {
+func (f Files) Unwritten() (all, unwritten []*segment.Segment) {
+	l := f.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, seal := range l.seals {
@@ -69,7 +71,7 @@ func (c Checkpoint) WriteSeals(write func(seal Seal, held bool) error) error {
 		seal := l.seals[0]
 		if c.syncsFirst(seal) {
 			l.mu.Unlock()
-			l.Sync()
+			l.Files().Sync()
 			l.mu.Lock()
 			continue
 		}

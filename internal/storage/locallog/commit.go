@@ -14,15 +14,17 @@ import (
 
 // Sync commits all that was appended in the log's own files, which lets the journal forget it. On a
 // full volume it may leave out the active segment. A failure takes the log offline.
-func (l *Log) Sync() {
+func (f Files) Sync() {
 	defer contain.Fatal()
+	l := f.log
 	l.announce(l.end.Sync())
 }
 
 // SyncAll is Sync that fails unless the files then have all that was appended before.
-func (l *Log) SyncAll() error {
+func (f Files) SyncAll() error {
+	l := f.log
 	end, openCount := l.LogEndOffset(), l.OpenCount()
-	l.Sync()
+	f.Sync()
 	if err := l.Err(); err != nil || l.Synced() >= end {
 		return err
 	}
@@ -83,7 +85,8 @@ func (l *Log) addWaiterAndUnlock(w *groupcommit.Waiter) {
 
 // WriteTail writes the buffered records to the active segment, without a sync. It reports whether
 // the files then have every record that was committed before the call.
-func (l *Log) WriteTail() bool {
+func (f Files) WriteTail() bool {
+	l := f.log
 	openCount := l.OpenCount()
 	g := l.segments.active.Load() // a roll has written the segments before it
 	if g == nil || l.Err() != nil || !g.Acquire() {

@@ -190,7 +190,7 @@ func (k Locked) AdmitsRoll() bool { return k.edit.log.Env.Memory.admitRoll(k.edi
 // +checklocksignore: k stands for the append lock.
 func (k Locked) Roll(nowMs int64) error {
 	l := k.edit.log
-	if _, err := l.roll(l.segments.active.Load(), nowMs); err != nil {
+	if _, err := l.roll(l.LogEndOffset(), l.segments.active.Load(), nowMs); err != nil {
 		return err
 	}
 	l.Env.Committer.Enqueue(&l.commits.Task) // makes the new file durable
@@ -207,7 +207,7 @@ func (k Locked) Roll(nowMs int64) error {
 // +checklocksignore: k stands for the append lock.
 func (k Locked) DiscardActive(nowMs int64) error {
 	l := k.edit.log
-	g, err := l.roll(nil, nowMs)
+	g, err := l.roll(l.LogEndOffset(), nil, nowMs)
 	if err != nil {
 		return err
 	}

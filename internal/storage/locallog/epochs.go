@@ -6,10 +6,17 @@ import "kaas/internal/base/contain"
 // the serving epoch.
 func (l *Log) LeaderEpoch() int32 { return l.leaderEpoch.Load() }
 
-// EndOffsetForEpoch answers OffsetForLeaderEpoch with the largest epoch up to the given one and its
+// Epochs is a log's table of leader epochs.
+type Epochs struct{ log *Log }
+
+// Epochs returns that table.
+func (l *Log) Epochs() Epochs { return Epochs{l} }
+
+// EndOffset answers OffsetForLeaderEpoch with the largest epoch up to the given one and its
 // end, or with the epoch itself and the start of the first one. It returns -1, -1 for -1 and for an
 // epoch of the future. It never waits for the volume.
-func (l *Log) EndOffsetForEpoch(epoch int32) (epochFound int32, endOffset int64) {
+func (e Epochs) EndOffset(epoch int32) (epochFound int32, endOffset int64) {
+	l := e.log
 	if !l.lockNoWait() {
 		epochs := l.epochsCopy.Load().Clone()
 		epochs.TruncateStart(l.LogStartOffset())
@@ -20,10 +27,11 @@ func (l *Log) EndOffsetForEpoch(epoch int32) (epochFound int32, endOffset int64)
 	return l.Mirror().endOfEpoch(&l.epochs, epoch, l.LeaderEpoch(), l.LogEndOffset())
 }
 
-// RaiseLeaderEpoch lets an epoch above LeaderEpoch begin at the log end. Appends in older ones are
+// Raise lets an epoch above LeaderEpoch begin at the log end. Appends in older ones are
 // refused from then on. A crash forgets an epoch without records, so raise it again after a start.
-func (l *Log) RaiseLeaderEpoch(epoch int32) {
+func (e Epochs) Raise(epoch int32) {
 	defer contain.Fatal()
+	l := e.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -33,6 +41,14 @@ func (l *Log) RaiseLeaderEpoch(epoch int32) {
 	default:
 		l.noteEpoch(epoch)
 	}
+}
+
+// BeginServing enters LeaderEpoch into the table of a copy that is being promoted.
+func (e Epochs) BeginServing() {
+	l := e.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.noteEpoch(l.leaderEpoch.Load())
 }
 
 // noteEpoch lets a leader epoch begin at the log end, unless the table has it.

@@ -113,7 +113,8 @@ func (l *Log) writeFailed(err error) {
 
 // CheckWriteBack takes the log offline if the kernel has failed to write pages of g back. Such
 // pages leave the cache like any others, and then read as zeros.
-func (l *Log) CheckWriteBack(g *segment.Segment) error {
+func (f Files) CheckWriteBack(g *segment.Segment) error {
+	l := f.log
 	if !l.Dir().PollsWriteBack {
 		return nil
 	}

@@ -20,7 +20,7 @@ func ForTests(l *Log) Internals {
 	return Internals{Append: &l.mu, Volume: &l.volumeMu, End: &l.end, Roll: func(nowMs int64) error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		_, err := l.roll(l.segments.active.Load(), nowMs)
+		_, err := l.roll(l.LogEndOffset(), l.segments.active.Load(), nowMs)
 		return err
 	}}
 }

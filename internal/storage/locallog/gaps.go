@@ -71,7 +71,7 @@ func (a *appendOp) openGap() (*segment.Segment, error) {
 		}
 		filler.apply(old) // +checklocksignore
 	}
-	g, err := l.rollTo(l.resumeAt, old, a.nowMs)
+	g, err := l.roll(l.resumeAt, old, a.nowMs)
 	l.Env.Committer.Enqueue(&l.commits.Task) // also if the append fails from here on
 	return g, err
 }

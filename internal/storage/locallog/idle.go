@@ -9,7 +9,8 @@ const idleCheckSegments = 256
 // It skips a log that is being edited or whose append is blocked, since they may wait for a disk.
 //
 // +checklocksignore: it does not know TryLock.
-func (l *Log) CloseIdle(force bool) {
+func (f Files) CloseIdle(force bool) {
+	l := f.log
 	if len(l.Segments().All) < 2 || !l.editMu.TryLock() {
 		return
 	}

@@ -20,7 +20,8 @@ type innerSnapshots struct {
 
 // BytesSinceSnapshot is how much the active segment has grown since its last snapshot. Each roll
 // has a snapshot of its own. The log must have a fence.
-func (l *Log) BytesSinceSnapshot() int64 {
+func (f Files) BytesSinceSnapshot() int64 {
+	l := f.log
 	last, end := l.snapshots.last.Load(), l.end.Position()
 	if last.Base != end.Base {
 		return end.At

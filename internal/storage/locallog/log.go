@@ -223,3 +223,9 @@ func (l *Log) SizeBytes() int64 { return l.segments.sizeBytes.Load() }
 
 // Remote returns the segments that are only in the bucket, or nil.
 func (l *Log) Remote() *remote.List { return l.remote.Load() }
+
+// Files syncs, prepares and closes the files of a log. None of that changes what the log contains.
+type Files struct{ log *Log }
+
+// Files returns the log's files.
+func (l *Log) Files() Files { return Files{l} }

@@ -108,13 +108,6 @@ func (e Edit) UpdateMirror(file *checkpoint.Mirror) {
 	l.leaderEpoch.Store(max(l.leaderEpoch.Load(), file.ServingEpoch))
 }
 
-// BeginServingEpoch enters LeaderEpoch into the table of a copy that is being promoted.
-func (l *Log) BeginServingEpoch() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.noteEpoch(l.leaderEpoch.Load())
-}
-
 // admitCopied decides on an append of the source's batches, and reads its marker if it is one.
 //
 // +checklocks:a.log.mu

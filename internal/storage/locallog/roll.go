@@ -35,7 +35,7 @@ func (a *appendOp) segment() (*segment.Segment, error) {
 	case !a.toFile:
 		return nil, ErrWouldBlock
 	}
-	return l.roll(g, a.nowMs)
+	return l.roll(l.LogEndOffset(), g, a.nowMs)
 }
 
 // isLoaded reports whether rollDue and a buffered append need nothing from the files of g.
@@ -84,22 +84,15 @@ func (a *appendOp) rollDue(g *segment.Segment) (bool, error) {
 	return lagging && l.Progress.CleanedTo.Load() >= g.BaseOffset || memory.admitRoll(l, bytes), nil
 }
 
-// roll seals the active segment and makes a new one at the log end. After an error nothing has
-// changed. It first completes the file of kept, which is the active segment, or nil if the caller
-// deletes that.
+// roll seals the active segment and makes a new one at end, which is the log end or the end of a gap.
+// After an error nothing has changed. It first completes the file of kept, which is the active
+// segment, or nil if the caller deletes that.
 //
 // The next commit makes the new file durable, because it also syncs the directory. The janitor
 // writes the sealed segment's index files and the producer snapshot.
 //
 // +checklocks:l.mu
-func (l *Log) roll(kept *segment.Segment, nowMs int64) (*segment.Segment, error) {
-	return l.rollTo(l.LogEndOffset(), kept, nowMs)
-}
-
-// rollTo is roll for a segment that begins at end, which is the log end or the end of a gap.
-//
-// +checklocks:l.mu
-func (l *Log) rollTo(end int64, kept *segment.Segment, nowMs int64) (*segment.Segment, error) {
+func (l *Log) roll(end int64, kept *segment.Segment, nowMs int64) (*segment.Segment, error) {
 	old := l.segments.active.Load()
 	if old.SizeBytes.Load() == 0 {
 		return old, nil
@@ -144,7 +137,8 @@ func (a *appendOp) wantSpare(g *segment.Segment) {
 }
 
 // MakeSpare creates the file of the next segment, so that the roll only has to rename it.
-func (l *Log) MakeSpare() {
+func (f Files) MakeSpare() {
+	l := f.log
 	l.mu.Lock()
 	generation, wanted := l.end.Generation(), l.Err() == nil && l.spare == nil
 	l.spareCount++
@@ -165,7 +159,8 @@ func (l *Log) MakeSpare() {
 
 // FreePreallocated frees the space that is allocated behind the end of the active segment. Without
 // force it does so only if the segment has hardly grown since the last call.
-func (l *Log) FreePreallocated(force bool) error {
+func (f Files) FreePreallocated(force bool) error {
+	l := f.log
 	l.volumeMu.Lock()
 	defer l.volumeMu.Unlock()
 	l.mu.Lock()

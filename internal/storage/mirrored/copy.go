@@ -72,7 +72,7 @@ func (c Copy) RecordEpoch() int32 {
 	if !c.log.Mirror().Following() {
 		return serving
 	}
-	if copied, _ := c.log.EndOffsetForEpoch(serving); copied < serving {
+	if copied, _ := c.log.Epochs().EndOffset(serving); copied < serving {
 		return copied
 	}
 	return -1
@@ -98,7 +98,7 @@ func (c Copy) FollowStart(sourceStart int64) error {
 func (c Copy) SkipTo(sourceStart int64) error {
 	defer contain.Fatal()
 	l := c.log
-	if err := l.SyncAll(); err != nil {
+	if err := l.Files().SyncAll(); err != nil {
 		return err
 	}
 	end := l.LogEndOffset()

@@ -5,7 +5,7 @@ import "kaas/logstore/checkpoint"
 // NoteProgress durably records a time at which the source had no record beyond the present log end,
 // with the two fields of checkpoint.Mirror that go with that time.
 func (c Copy) NoteProgress(caughtUpMs int64, wasComplete bool, deleteRetentionMs *int64) error {
-	if err := c.log.SyncAll(); err != nil {
+	if err := c.log.Files().SyncAll(); err != nil {
 		return err
 	}
 	return c.Update(func(m *checkpoint.Mirror) {

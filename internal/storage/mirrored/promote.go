@@ -55,7 +55,7 @@ func (c Copy) enterGap(gap offsetgap.Range) error {
 	if end := l.LogEndOffset(); end < gap.From || max(end, l.Gaps().ResumeAt()) >= gap.To {
 		return nil
 	}
-	if err := l.SyncAll(); err != nil { // the log must reach the gap after a power failure too
+	if err := l.Files().SyncAll(); err != nil { // the log must reach the gap after a power failure too
 		return err
 	}
 	edit, err := l.BeginEdit()
@@ -89,7 +89,7 @@ func (c Copy) Promote() error {
 	if current == nil || current.Phase == checkpoint.MirrorPromoted {
 		return nil
 	}
-	if err := l.SyncAll(); err != nil {
+	if err := l.Files().SyncAll(); err != nil {
 		return err
 	}
 	if l.Gaps().Due { // the copy has lost its end, perhaps with an earlier promotion
@@ -107,7 +107,7 @@ func (c Copy) Promote() error {
 		return err
 	}
 
-	l.BeginServingEpoch()
+	l.Epochs().BeginServing()
 
 	for _, t := range open {
 		if err := c.abort(t); err != nil {
@@ -118,7 +118,7 @@ func (c Copy) Promote() error {
 	promoted := *promoting
 	promoted.Phase = checkpoint.MirrorPromoted
 	promoted.WritableAt = l.LogEndOffset()
-	if err := l.SyncAll(); err != nil {
+	if err := l.Files().SyncAll(); err != nil {
 		return err
 	}
 	if l.OpenCount() != openCount { // a recovery may have cut the markers

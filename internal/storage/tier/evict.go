@@ -43,7 +43,7 @@ func (e *Evictor) evict(edit locallog.Edit, segments []*segment.Segment,
 	}
 	file := l.Remote().Extended(l.TopicID, entries, allAborted).From(l.LogStartOffset())
 	// A crash must not reopen a transaction of these segments, nor lose the name of the next one.
-	l.Sync()
+	l.Files().Sync()
 	if err := l.Err(); err != nil || l.Synced() < high {
 		return err
 	}

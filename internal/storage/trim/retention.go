@@ -119,7 +119,7 @@ func expireLocal(edit locallog.Edit, nowMs int64, startOnly bool) (found bool, e
 		// journal forget it. A crash that brings its name back must not find a hole in it.
 		end := e.segments[len(e.segments)-1].EndOffset.Load()
 		if end > l.Synced() {
-			l.Sync()
+			l.Files().Sync()
 		}
 		all := l.Segments().All
 		if err := l.Err(); err != nil || end > l.Synced() {
