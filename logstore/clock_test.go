@@ -68,13 +68,13 @@ func TestClockJumps(t *testing.T) {
 				add()
 			}
 			j.clockMs.Add(jumpMs)
-			h.s.applyRetention()
+			h.s.ApplyRetention()
 			for range 6 {
 				add()
 			}
 			j.clockMs.Add(-jumpMs)
 			add()
-			h.s.applyRetention()
+			h.s.ApplyRetention()
 			if r, err := p.AppendRecords(produced(7, 0, sequence-1, false, "again"), AppendOptions{}); err != nil || !r.Duplicate {
 				t.Errorf("the newest batch sent again: %+v %v", r, err)
 			}

@@ -150,7 +150,7 @@ func TestCompactAndDelete(t *testing.T) {
 		t.Fatalf("compaction left %d old ones and %d new ones", has("old"), has("new"))
 	}
 	advance(20_000)
-	h.s.applyRetention()
+	h.s.ApplyRetention()
 	if has("old") != 0 || has("new") < 3 || p.LogStartOffset() == 0 {
 		t.Fatalf("retention left %d old ones and %d new ones from offset %d on", has("old"), has("new"), p.LogStartOffset())
 	}
@@ -241,7 +241,7 @@ func TestReaderOverTenGenerations(t *testing.T) {
 		if !cleanNow(t, p) {
 			t.Fatal("nothing to clean")
 		}
-		h.s.applyRetention()
+		h.s.ApplyRetention()
 		h.s.janitor.Doomed.Release(1 << 62)
 		h.s.segments.Bury()
 		if slices.Equal(p.Segments().All, generations[generation].All) {

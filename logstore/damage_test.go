@@ -591,7 +591,7 @@ func TestSilentProducersAreForgotten(t *testing.T) {
 	advance(6000)
 	put(t, p, produced(3, 0, 0, false, "heard"))
 	advance(6000)
-	h.s.applyRetention()
+	h.s.ApplyRetention()
 	known := map[int64]bool{}
 	for _, producer := range p.Producers().List() {
 		known[producer.ID] = true

@@ -60,7 +60,7 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 	deleted := acked
 	h.partition("t", func(c *Config) { config(c); c.RetentionBytes = 0 })
 	retention := make(chan error, 1)
-	go func() { retention <- trim.Apply(&p.Log, h.s.nowMs(), false) }()
+	go func() { retention <- trim.Apply(&p.Log, h.s.nowMs()) }()
 	<-atRename
 	testutil.Eventually(t, func() error { // the janitor may rename the roll's snapshot before this
 		if p.LogStartOffset() != int64(deleted) {

@@ -176,7 +176,7 @@ func TestFullDisk(t *testing.T) {
 	c := *p.Config()
 	c.RetentionBytes = 400
 	p.SetConfig(c)
-	h.s.applyRetention()
+	h.s.ApplyRetention()
 	start := int(p.LogStartOffset())
 	if start == 0 {
 		t.Fatal("retention did nothing on a full disk")

@@ -7,7 +7,7 @@ func TestEvictionStopsAtAMissingObject(t *testing.T) {
 	l := newTieredLog(t, 9)
 	l.b.objects.Delete(l.b.archive(t, l.p)[2].Locator)
 	for range 2 {
-		l.s.applyRetention()
+		l.s.ApplyRetention()
 		l.expect(0, 4)
 	}
 	l.b.evict(t, l.p) // uploads it again
@@ -31,7 +31,7 @@ func TestEvictionWaitsForTheBucketAndRetentionDoesNot(t *testing.T) {
 			var waiting []func()
 			l.b.delay = func(finish func()) { waiting = append(waiting, finish) }
 			l.b.evict(t, l.p)
-			l.s.applyRetention()
+			l.s.ApplyRetention()
 			if l.expect(0, 0); len(waiting) != 1 {
 				t.Fatalf("the objects were looked for %d times", len(waiting))
 			}
@@ -47,7 +47,7 @@ func TestEvictedSegmentsFollowTheirNewObjects(t *testing.T) {
 	l := newTieredLog(t, 9)
 	newer := l.b.archive(t, l.p)
 	older := l.b.archive(t, l.p)
-	l.s.applyRetention()
+	l.s.ApplyRetention()
 	newer[1].LastHeaderSum++ // other records
 	succeed(t, l.p.Tier.Relocate(newer))
 	for _, locator := range []string{older[0].Locator, newer[1].Locator, older[2].Locator, older[3].Locator} {

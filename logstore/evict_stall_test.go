@@ -25,7 +25,7 @@ func TestStalledEvictionIsMeasured(t *testing.T) {
 	stalledAfterAMinute := func(wantMs int64) {
 		t.Helper()
 		l.advance(60_000)
-		l.s.applyRetention()
+		l.s.ApplyRetention()
 		if got := l.p.Tier.StalledMs(); got != wantMs {
 			t.Fatalf("stalled for %d ms, want %d", got, wantMs)
 		}

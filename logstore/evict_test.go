@@ -87,7 +87,7 @@ func (l *tieredLog) expectAlways(start, localStart int64) {
 func TestEvictionKeepsTheLog(t *testing.T) {
 	t.Parallel()
 	l := newTieredLog(t, 9)
-	l.s.applyRetention()
+	l.s.ApplyRetention()
 	l.expect(0, 0) // nothing is archived
 	held, err := readAt(l.p, 0, 1<<20, true, ReadUncommitted)
 	succeed(t, err)
@@ -121,7 +121,7 @@ func TestEvictionStopsAtWhatDiffers(t *testing.T) {
 			t.Parallel()
 			l := newTieredLog(t, 9)
 			l.p.Tier.SetArchived(change(l.b.archive(t, l.p)))
-			l.s.applyRetention()
+			l.s.ApplyRetention()
 			if said := strings.Contains(l.logs.String(), "differs from its copy"); said == (name == "missing") {
 				t.Errorf("the log:\n%s", l.logs)
 			}
@@ -141,12 +141,12 @@ func TestWhatIsNeverEvicted(t *testing.T) {
 		func(c *Config) { c.LocalRetentionBytes = -1 },
 	} {
 		l.configure(change)
-		l.s.applyRetention()
+		l.s.ApplyRetention()
 		l.expect(0, 0)
 	}
 	l.configure()
 	l.p.Tier.SetArchived(nil)
-	l.s.applyRetention()
+	l.s.ApplyRetention()
 	l.expect(0, 0)
 	for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
 		l.p, l.want = l.partition(topic, evictSealed, func(c *Config) { c.SegmentBytes = 150 }), nil
@@ -195,7 +195,7 @@ func TestLocalRetentionByTimeRollsTheActiveSegment(t *testing.T) {
 	l.expect(0, 2)
 	l.advance(60_000)
 	l.p.Tier.SetArchived(nil)
-	if l.s.applyRetention(); len(l.p.Segments().All) != 3 {
+	if l.s.ApplyRetention(); len(l.p.Segments().All) != 3 {
 		t.Fatal("rolled while the bucket lacks earlier segments")
 	}
 	l.b.evict(t, l.p)
@@ -247,7 +247,7 @@ func TestTiers(t *testing.T) {
 	check(0, 3, 4, 0, 2, 1)
 	l.configure()
 	l.p.Tier.SetArchived(l.b.archive(t, l.p)[:2])
-	l.s.applyRetention()
+	l.s.ApplyRetention()
 	check(4, 3, 4, 2, 2, 1)
 	l.configure(func(c *Config) { c.RemoteStorage = false })
 	check(4, -1, -1, 2, 2, 0)
@@ -268,7 +268,7 @@ func TestRetentionCountsRemoteSegments(t *testing.T) {
 		l.configure(change)
 		l.b.failWith(make(download))
 		reads := l.b.reads.Load()
-		if l.s.applyRetention(); l.b.reads.Load() != reads {
+		if l.s.ApplyRetention(); l.b.reads.Load() != reads {
 			t.Fatal("retention asked the bucket")
 		}
 		l.b.failWith(nil)
@@ -304,7 +304,7 @@ func TestRemoteSegmentsWithoutTimestampsCountFromTheirLastAppend(t *testing.T) {
 	}
 	l.b.evict(t, l.p)
 	l.configure(func(c *Config) { c.RetentionMs = 600_000 })
-	l.s.applyRetention()
+	l.s.ApplyRetention()
 	l.expect(2, 4)
 }
 
@@ -319,17 +319,17 @@ func TestOnlyTheInstructionDeletesRemoteSegments(t *testing.T) {
 		func(c *Config) { c.RemoteStorage = false; compacted(c) },
 	} {
 		l.configure(change)
-		l.s.applyRetention()
+		l.s.ApplyRetention()
 		l.expect(0, 8)
 	}
 	if first, second := cleanNow(t, l.p), cleanNow(t, l.p); first || second || strings.Count(l.logs.String(), "log not compacted") != 1 {
 		t.Fatalf("the cleaner and a log with remote segments:\n%s", l.logs)
 	}
 	l.p.ClearConfig()
-	l.s.applyRetention()
+	l.s.ApplyRetention()
 	l.expect(0, 8)
 	l.configure(compacted, func(c *Config) { c.RemoteStorage, c.DeleteRemote = false, true })
-	l.s.applyRetention()
+	l.s.ApplyRetention()
 	l.expectAlways(8, 8)
 	if l.configure(compacted); !cleanNow(t, l.p) {
 		t.Fatal("a local log is not compacted")
@@ -343,7 +343,7 @@ func TestRoundOfTheCleanerEndsAtAnEviction(t *testing.T) {
 	plan, _ := l.s.compactor.Plan(&l.p.Compaction)
 	l.configure()
 	l.p.Tier.SetArchived(l.b.archive(t, l.p)[:1])
-	l.s.applyRetention()
+	l.s.ApplyRetention()
 	if err := l.s.compactor.Round(context.Background(), &l.p.Compaction, plan); !errors.Is(err, compaction.ErrRemoteSegments) {
 		t.Fatalf("the round: %v", err)
 	}
@@ -444,7 +444,7 @@ func TestReadersDuringEvictions(t *testing.T) {
 	}
 	for i := range offered {
 		l.p.Tier.SetArchived(offered[:i+1])
-		l.s.applyRetention()
+		l.s.ApplyRetention()
 	}
 	done.Store(true)
 	readers.Wait()

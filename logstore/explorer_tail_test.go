@@ -204,7 +204,7 @@ func (g *ledgerLog) expireAll() {
 	end := g.told.Load()
 	g.mayStart.Store(end)
 	g.configure(func(c *Config) { c.RetentionMs = 1 })
-	g.h.s.applyRetention()
+	g.h.s.ApplyRetention()
 	g.configure(func(c *Config) { c.RetentionMs = -1 })
 	if start := g.p.Load().LogStartOffset(); start != end {
 		g.t.Fatalf("the log starts at %d, want %d\n%s", start, end, g.h.logs)

@@ -59,7 +59,7 @@ func TestDirectoryThatFailsWhileServing(t *testing.T) {
 					put(t, p, records(fmt.Sprint(round+1)))
 				}
 				h.s.checkpoint()
-				h.s.applyRetention()
+				h.s.ApplyRetention()
 			}
 			for _, p := range in["/a"][1:] {
 				expect(t, p, "0", "1", "2", "3")

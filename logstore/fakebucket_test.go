@@ -67,7 +67,7 @@ func (b *fakeBucket) archive(t testing.TB, p *Partition) (offered []remotelog.Se
 func (b *fakeBucket) evict(t testing.TB, p *Partition) {
 	t.Helper()
 	b.archive(t, p)
-	p.store.applyRetention()
+	p.store.ApplyRetention()
 }
 
 func (b *fakeBucket) Read(_ remotelog.Log, segments []remotelog.Segment, offset, limit int64, maxBytes int, minOneBatch bool) (remotelog.Range, error) {

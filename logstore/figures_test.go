@@ -301,7 +301,7 @@ func TestFigureFlat(t *testing.T) {
 		c := *old.Config()
 		c.RetentionBytes = 1
 		old.SetConfig(c)
-		h.s.applyRetention()
+		h.s.ApplyRetention()
 		retention := time.Since(began)
 		began = time.Now()
 		cleanNow(t, dirty)

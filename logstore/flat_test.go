@@ -26,7 +26,7 @@ func TestNobodyWaitsForRetentionOrCompaction(t *testing.T) {
 		{"retention", func(op vfs.Op) bool {
 			return (op.Kind == vfs.OpRename || op.Kind == vfs.OpRemove || op.Kind == vfs.OpTruncate) && strings.Contains(op.Name, "/t-0/0") && !strings.HasSuffix(op.Name, layout.TemporarySuffix)
 		}, func(c *Config) { c.RetentionBytes, c.RetentionMs = 300, -1 }, func(p *Partition) {
-			if err := trim.Apply(&p.Log, p.store.nowMs(), false); err != nil {
+			if err := trim.Apply(&p.Log, p.store.nowMs()); err != nil {
 				t.Error(err)
 			}
 		}},

@@ -34,14 +34,15 @@ func newJanitor(s *Store) *janitor.Janitor[*locallog.Log] {
 			s.checkpoint()
 			s.giveBackAhead(false)
 		},
-		Retention:    s.applyRetention,
+		Retention:    s.ApplyRetention,
 		CheckpointMs: o.CheckpointIntervalMs, FirstRetentionMs: o.InitialDelayMs, RetentionMs: o.RetentionCheckIntervalMs,
 		UpMs: s.upMs,
 	})
 }
 
-// applyRetention forgets idle producers, deletes what has expired, and evicts what is due.
-func (s *Store) applyRetention() {
+// ApplyRetention forgets idle producers, deletes what has expired, and evicts what is due. The janitor
+// calls it every log.retention.check.interval.ms. It must return before Close is called.
+func (s *Store) ApplyRetention() {
 	if s.fence.Confirm() != nil {
 		return
 	}

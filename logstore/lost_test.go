@@ -63,7 +63,7 @@ func TestLostStartIsNotedOnceThereIsRoom(t *testing.T) {
 			t.Fatalf("got %v, %v, want %v", lost, err, want)
 		}
 		full.Store(false)
-		h.s.applyRetention()
+		h.s.ApplyRetention()
 		h.restart()
 	}
 }
@@ -76,7 +76,7 @@ func lostStartFixture(t *testing.T, p *Partition) checkpoint.LostRange {
 	h.write(t, p, 42)
 	all := p.Segments().All
 	advanceStart(p, all[1].BaseOffset)
-	testutil.Must(t, trim.Apply(&p.Log, p.store.nowMs(), true))
+	testutil.Must(t, trim.ApplyLogStart(&p.Log))
 	return checkpoint.LostRange{From: all[1].BaseOffset, To: all[2].BaseOffset}
 }
 

@@ -93,7 +93,7 @@ func manySegments(t *testing.T, h *harness, segments int, logf func(string, ...a
 		}
 	})
 	logf("%d descriptors, %d maps", descriptors()-fds, h.s.segments.MapsInUse())
-	timed("retention that finds nothing", h.s.applyRetention)
+	timed("retention that finds nothing", h.s.ApplyRetention)
 	timed("half of it is deleted", func() {
 		if _, err := p.DeleteRecords(int64(segments / 2)); err != nil {
 			t.Fatal(err)

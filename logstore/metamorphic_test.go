@@ -173,7 +173,7 @@ func (x *metamorph) step() {
 		x.h.s.checkpoint()
 	case n < 92:
 		x.note("retention")
-		x.h.s.applyRetention()
+		x.h.s.ApplyRetention()
 	case n < 95:
 		x.note("restart")
 		x.h.restart()

@@ -274,12 +274,12 @@ func TestRetentionWaitsForThePromotion(t *testing.T) {
 	h := start(t)
 	p := h.newCopy(func(c *Config) { c.RetentionMs, c.SegmentBytes = 1, 100 })
 	copyIn(t, p, placed(0, 0, records("a", "b", "c")), placed(3, 0, records("d")))
-	h.s.applyRetention()
+	h.s.ApplyRetention()
 	testutil.Must(t, p.Mirrored().FollowStart(1))
-	h.s.applyRetention()
+	h.s.ApplyRetention()
 	expect(t, p, "b", "c", "d")
 	testutil.Must(t, p.Mirrored().Promote())
-	h.s.applyRetention()
+	h.s.ApplyRetention()
 	expect(t, p)
 }
 

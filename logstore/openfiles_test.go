@@ -51,7 +51,7 @@ func TestOpenFilesDoNotGrowWithSegments(t *testing.T) {
 				atMost("reading", most, 3*most)
 			}
 			p = h.partition("t", config, func(c *Config) { c.RetentionMs = 1 })
-			h.s.applyRetention()
+			h.s.ApplyRetention()
 			atMost("after retention", 1, 0)
 			if name := layout.SegmentFile(p.Path(), segments-1, layout.LogSuffix); !hasDeletedFile(t, name) {
 				t.Errorf("%s was removed before file.delete.delay.ms", name)

@@ -158,7 +158,7 @@ func TestPinnedReaders(t *testing.T) {
 	for i := range 1500 {
 		put(t, p, records(fmt.Sprint("value ", i), strings.Repeat("x", i%100)))
 		if i%50 == 0 {
-			h.s.applyRetention()
+			h.s.ApplyRetention()
 		}
 	}
 	stop.Store(true)
@@ -254,77 +254,6 @@ func TestLogAppendTime(t *testing.T) {
 	}
 	if o, ok, err := p.Reader().OffsetForTimestamp(context.Background(), before, ReadUncommitted); err != nil || !ok || o.Offset != 0 || o.TimestampMs != r.LogAppendTimeMs {
 		t.Fatalf("%+v %v %v", o, ok, err)
-	}
-}
-
-func TestRetention(t *testing.T) {
-	t.Parallel()
-	var now atomic.Int64
-	now.Store(time.Now().UnixMilli())
-	h := start(t, func(o *Options) { o.Clock = func() time.Time { return time.UnixMilli(now.Load()) } })
-	p := h.partition("a", func(c *Config) { c.SegmentBytes, c.RetentionMs, c.FileDeleteDelayMs = 200, 1000, 0 })
-	for i := range 10 {
-		put(t, p, stamped(now.Load()+int64(i), fmt.Sprint(i), strings.Repeat("x", 50)))
-	}
-	h.s.applyRetention()
-	if p.LogStartOffset() != 0 {
-		t.Fatalf("nothing has expired, and the log starts at %d", p.LogStartOffset())
-	}
-	now.Add(1005) // 0 … 4 are older than a second
-	h.s.applyRetention()
-	if p.LogStartOffset() != 10 || p.LogEndOffset() != 20 {
-		t.Fatalf("log from %d to %d", p.LogStartOffset(), p.LogEndOffset())
-	}
-	now.Add(10_000)
-	h.s.applyRetention()
-	if p.LogStartOffset() != 20 || p.LogEndOffset() != 20 || p.SizeBytes() != 0 {
-		t.Fatalf("all has expired: log from %d to %d, %d bytes", p.LogStartOffset(), p.LogEndOffset(), p.SizeBytes())
-	}
-	for name, again := range map[string]func(){"stop": h.restart, "kill": h.crash} {
-		again()
-		p = h.partition("a")
-		if p.LogStartOffset() != 20 || p.LogEndOffset() != 20 {
-			t.Fatalf("%s: log from %d to %d", name, p.LogStartOffset(), p.LogEndOffset())
-		}
-	}
-	if r := put(t, p, records("next")); r.BaseOffset != 20 {
-		t.Fatalf("%+v", r)
-	}
-}
-
-func TestDeleteRecords(t *testing.T) {
-	t.Parallel()
-	h := start(t)
-	p := h.partition("a", func(c *Config) { c.SegmentBytes, c.FileDeleteDelayMs = 200, 0 })
-	for i := range 10 {
-		put(t, p, records(fmt.Sprint(i)))
-	}
-	if low, err := p.DeleteRecords(7); err != nil || low != 7 {
-		t.Fatalf("%d %v", low, err)
-	}
-	if _, err := p.DeleteRecords(11); !errors.Is(err, ErrOffsetOutOfRange) {
-		t.Fatalf("beyond the high watermark: %v", err)
-	}
-	if low, err := p.DeleteRecords(3); err != nil || low != 7 {
-		t.Fatalf("below the start: %d %v", low, err)
-	}
-	if _, err := readAt(p, 6, 100, true, ReadUncommitted); !errors.Is(err, ErrOffsetOutOfRange) {
-		t.Fatalf("a read below the start: %v", err)
-	}
-	expect(t, p, "7", "8", "9")
-	h.crash()
-	p = h.partition("a")
-	expect(t, p, "7", "8", "9")
-	if low, err := p.DeleteRecords(-1); err != nil || low != 10 {
-		t.Fatalf("%d %v", low, err)
-	}
-	if p.SizeBytes() != 0 {
-		t.Fatalf("all is deleted, and %d bytes are left", p.SizeBytes())
-	}
-	h.crash()
-	p = h.partition("a")
-	if r := put(t, p, records("next")); r.BaseOffset != 10 || p.LogStartOffset() != 10 {
-		t.Fatalf("%+v, start %d", r, p.LogStartOffset())
 	}
 }
 

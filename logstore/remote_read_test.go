@@ -153,7 +153,7 @@ func TestUnreadableRemoteSegmentIsAnError(t *testing.T) {
 			l.b.evict(t, l.p)
 			c.damage(l)
 			l.configure()
-			l.s.applyRetention()
+			l.s.ApplyRetention()
 			for i, err := range remoteErrors(t, l.p) {
 				if !errors.Is(err, c.want) || errors.Is(err, ErrStorage) == (remotelog.PendingOf(err) != nil) {
 					t.Errorf("read %d: %v", i, err)

@@ -84,7 +84,7 @@ func TestLogsShrinkWithoutMemoryForSegments(t *testing.T) {
 		advance(1000)
 		put(t, expiring, stamped(nowMs(), "v"))
 		put(t, compact, keyed(0, nowMs(), "k=v"))
-		h.s.applyRetention()
+		h.s.ApplyRetention()
 		cleanNow(t, compact)
 	}
 	if start := expiring.LogStartOffset(); start < 38 || start > 44 {

@@ -183,7 +183,7 @@ func TestAbandonAnswersWaitersWhileTheVolumeHangs(t *testing.T) {
 func TestDestructiveStepsReadTheFenceFirst(t *testing.T) {
 	t.Parallel()
 	for name, step := range map[string]func(*Store, *Partition) error{
-		"retention":     func(s *Store, _ *Partition) error { s.applyRetention(); return ErrFenced },
+		"retention":     func(s *Store, _ *Partition) error { s.ApplyRetention(); return ErrFenced },
 		"DeleteRecords": func(_ *Store, p *Partition) error { _, err := p.DeleteRecords(-1); return err },
 		"Delete":        func(s *Store, p *Partition) error { return s.Delete(p.Topic, 0) },
 		"set aside": func(s *Store, _ *Partition) error {

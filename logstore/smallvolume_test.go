@@ -297,7 +297,7 @@ func busy(t *testing.T, h *harness, clients *[3][]*client, seed uint64) {
 	}
 	work.Go(func() {
 		for range 5 {
-			h.s.applyRetention()
+			h.s.ApplyRetention()
 			h.s.checkpoint()
 		}
 	})

@@ -328,7 +328,7 @@ func TestMissingDirectoryOfATieredLogKeepsItsStart(t *testing.T) {
 	for range 2 {
 		p, err := a.s.Ensure("t", topicID, 0, c)
 		succeed(t, err)
-		a.s.applyRetention()
+		a.s.ApplyRetention()
 		if _, err := readAt(p, 5, 1<<20, true, ReadUncommitted); !errors.Is(err, ErrStorage) || p.LogStartOffset() != 5 || p.LogEndOffset() != int64(len(h.epochs)) {
 			t.Fatalf("the log has [%d, %d), and a read ends with %v", p.LogStartOffset(), p.LogEndOffset(), err)
 		}

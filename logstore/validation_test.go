@@ -137,7 +137,7 @@ func TestUntimedBatchesCountFromTheLastAppend(t *testing.T) {
 			for topic, kept := range wantKept {
 				p := h.partition(topic, hour)
 				resolveErr := p.Reader().ResolveAges(now+afterMs, p.Config().RetentionMs)
-				if err := errors.Join(resolveErr, trim.Apply(&p.Log, now+afterMs, false)); err != nil {
+				if err := errors.Join(resolveErr, trim.Apply(&p.Log, now+afterMs)); err != nil {
 					t.Fatal(err)
 				}
 				if got := p.LogStartOffset() == 0; got != (kept && afterMs < hourMs) {

@@ -53,7 +53,7 @@ func DeleteBefore(l *locallog.Log, before int64) (start int64, err error) {
 	}
 	l.Progress.DurableStart.Store(before)
 	start = advanceStart(l, before)
-	if err := Apply(l, l.Env.NowMs(), true); err != nil {
+	if err := ApplyLogStart(l); err != nil {
 		l.Logger().Warn("records deleted, but their segments are not removed yet", "error", err)
 	}
 	return start, nil
@@ -75,7 +75,7 @@ func makeStartDurable(l *locallog.Log, start int64) error {
 	}
 	if boundary, ok := deletableBoundary(l, start); ok {
 		advanceStart(l, boundary)
-		if applyErr := Apply(l, l.Env.NowMs(), true); applyErr != nil {
+		if applyErr := ApplyLogStart(l); applyErr != nil {
 			return errors.Join(err, applyErr)
 		}
 		l.Env.Janitor.Doomed.Release(math.MaxInt64)

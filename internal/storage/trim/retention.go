@@ -31,7 +31,7 @@ func Check(logs []*locallog.Log, nowMs int64, paced func(logs []*locallog.Log, w
 					"error", err)
 			}
 		}
-		found, err := expire(l, nowMs, false)
+		found, err := expire(l, nowMs, allLimits)
 		warn(l, err)
 		if found {
 			expired[l.Dir()] = append(expired[l.Dir()], l)
@@ -45,9 +45,23 @@ func Check(logs []*locallog.Log, nowMs int64, paced func(logs []*locallog.Log, w
 	}
 }
 
-// Apply takes the three steps for one log. With startOnly it ignores the limits of time and size.
-func Apply(l *locallog.Log, nowMs int64, startOnly bool) error {
-	if found, err := expire(l, nowMs, startOnly); !found {
+// Apply is Check for one log.
+func Apply(l *locallog.Log, nowMs int64) error { return apply(l, nowMs, allLimits) }
+
+// ApplyLogStart deletes the segments below the log start, whatever the limits of time and size are.
+func ApplyLogStart(l *locallog.Log) error { return apply(l, l.Env.NowMs(), logStartOnly) }
+
+// scope says which limits let a segment expire.
+type scope uint8
+
+const (
+	allLimits scope = iota
+	logStartOnly
+)
+
+// apply takes the three steps for one log.
+func apply(l *locallog.Log, nowMs int64, by scope) error {
+	if found, err := expire(l, nowMs, by); !found {
 		return err
 	}
 	recordStarts(l.Env, l.Dir())
@@ -56,27 +70,27 @@ func Apply(l *locallog.Log, nowMs int64, startOnly bool) error {
 
 // expire is step 1, and reports whether there are segments to delete. It matches Kafka's
 // UnifiedLog.deleteOldSegments.
-func expire(l *locallog.Log, nowMs int64, startOnly bool) (found bool, err error) {
+func expire(l *locallog.Log, nowMs int64, by scope) (found bool, err error) {
 	edit, offline := l.BeginEdit()
 	if offline != nil { // the first check after its recovery catches up
 		return false, nil
 	}
 	defer edit.End()
-	found, remoteLeft := expireRemote(edit, nowMs, startOnly)
+	found, remoteLeft := expireRemote(edit, nowMs, by)
 	if remoteLeft {
 		return found, nil
 	}
-	foundLocal, err := expireLocal(edit, nowMs, startOnly)
+	foundLocal, err := expireLocal(edit, nowMs, by)
 	return found || foundLocal, err
 }
 
-func rulesOf(l *locallog.Log, nowMs int64, startOnly bool) retention.Rules {
+func rulesOf(l *locallog.Log, nowMs int64, by scope) retention.Rules {
 	c := l.Config()
 	return retention.Rules{
 		Delete:         c.CleanupDelete && !l.Mirror().ReadOnly(c), // a copy follows its source's start
 		RetentionBytes: c.RetentionBytes,
 		RetentionMs:    c.RetentionMs,
-		StartOnly:      startOnly,
+		StartOnly:      by == logStartOnly,
 		NowMs:          nowMs,
 		LogStart:       l.LogStartOffset(),
 		HighWatermark:  l.HighWatermark(),
@@ -86,7 +100,7 @@ func rulesOf(l *locallog.Log, nowMs int64, startOnly bool) retention.Rules {
 
 // expireRemote also reports whether remote segments are left, which keeps the local ones. A lost
 // list does not keep them: what is older than an expired segment goes with it.
-func expireRemote(edit locallog.Edit, nowMs int64, startOnly bool) (found, left bool) {
+func expireRemote(edit locallog.Edit, nowMs int64, by scope) (found, left bool) {
 	l := edit.Log()
 	list, local := l.Remote(), l.Segments().All
 	if list == nil || len(local) == 0 {
@@ -94,9 +108,9 @@ func expireRemote(edit locallog.Edit, nowMs int64, startOnly bool) (found, left 
 	}
 	localStart := local[0].BaseOffset
 	total, _ := list.Counts()
-	count, start, reason := list.Expired(rulesOf(l, nowMs, startOnly), localStart)
+	count, start, reason := list.Expired(rulesOf(l, nowMs, by), localStart)
 	switch c := l.Config(); {
-	case c.DeleteRemote && !c.RemoteStorage && !startOnly:
+	case c.DeleteRemote && !c.RemoteStorage && by == allLimits:
 		count, start, reason = total, localStart, "remote.log.delete.on.disable"
 	case list.Lost() != nil:
 		return l.LogStartOffset() >= localStart, false
@@ -108,9 +122,9 @@ func expireRemote(edit locallog.Edit, nowMs int64, startOnly bool) (found, left 
 	return true, count < total
 }
 
-func expireLocal(edit locallog.Edit, nowMs int64, startOnly bool) (found bool, err error) {
+func expireLocal(edit locallog.Edit, nowMs int64, by scope) (found bool, err error) {
 	l := edit.Log()
-	e, err := findExpired(edit, nowMs, startOnly)
+	e, err := findExpired(edit, nowMs, by)
 	if err != nil || len(e.segments) == 0 {
 		return false, err
 	}
@@ -141,14 +155,14 @@ type expiry struct {
 
 // findExpired rolls the log if its active segment has expired too. It keeps appends out meanwhile,
 // or a new record could get into that segment.
-func findExpired(edit locallog.Edit, nowMs int64, startOnly bool) (expiry, error) {
+func findExpired(edit locallog.Edit, nowMs int64, by scope) (expiry, error) {
 	l := edit.Log()
 	locked, offline := edit.LockAppends()
 	if offline != nil {
 		return expiry{}, nil
 	}
 	defer locked.Unlock()
-	all, rules := l.Segments().All, rulesOf(l, nowMs, startOnly)
+	all, rules := l.Segments().All, rulesOf(l, nowMs, by)
 	count, reason, err := rules.Deletable(all)
 	e := expiry{segments: all[:count], reason: reason}
 	if err != nil || count < len(all) {
