@@ -8,7 +8,7 @@
 //
 // This package has what concerns a whole store: the map of partitions, the log directories with
 // their checkpoint files, the start and the stop, and the schedule of the background work. A
-// Partition forwards to the packages below internal/storage:
+// Partition embeds its log. These packages do the work on one:
 //
 //	locallog      owns one log, and appends, commits and reads; begin here
 //	checkpointer  writes indexes, producer snapshots and leader epochs
@@ -21,7 +21,7 @@
 //	handover      lets a directory leave for another broker or the trash
 //	scrub         verifies sealed segments
 //
-// Their tests are in this package where they need a whole store, as most do.
+// The tests in this package combine several of them, or inject faults into a whole store.
 //
 // # Goroutines
 //

@@ -89,7 +89,7 @@ func pacedSeals(all []*locallog.Log, work func(*locallog.Log)) { paced(all, seal
 // a goroutine that also has other work, such as an event loop, must append with NoWait.
 func (s *Store) SeveralVolumes() bool { return s.segments.SeveralVolumes() }
 
-// OnNetwork reports whether a log directory is on a network volume. Then ReadNoWait returns only buffered records, slices have
+// OnNetwork reports whether a log directory is on a network volume. Then a read with NoWait returns only buffered records, slices have
 // no map, and their descriptors must not be used on an event loop, not even for sendfile. See Slice.OnNetwork.
 func (s *Store) OnNetwork() bool { return s.segments.Network() }
 

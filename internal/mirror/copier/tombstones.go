@@ -122,7 +122,7 @@ func (at *position) findCompaction() (c compaction) {
 	next := at.end
 	for rest := at.got.RecordBatches; ; {
 		v, after, err := batch.Next(rest)
-		if err != nil { // the end, or something that AppendCopied reports
+		if err != nil { // the end, or something that the append reports
 			return c
 		}
 		if recovery.EndsGap(v.BaseOffset()) { // the source has given no record the offsets before it

@@ -1,5 +1,19 @@
-// Package trim deletes the oldest records of a log, for retention and for DeleteRecords. Package
-// retention says which segments have expired.
+// Package trim deletes the oldest records of a log, for retention and for DeleteRecords.
+//
+// # What expires
+//
+// Retention deletes whole segments from the start of a log, and stops at the first one that must
+// stay. A segment below the high watermark expires if one of these holds:
+//
+//   - It ends at or before the log start.
+//   - The log would still have retention.bytes without it.
+//   - Its newest record is older than retention.ms.
+//
+// The last two need delete in cleanup.policy, and do not apply to a mirrored log before its
+// promotion. An active segment that has expired is rolled first. A log without a configuration
+// loses nothing. Rules decides, and the store's janitor calls Check at each interval.
+//
+// # Steps
 //
 // A deletion has three steps, so that a recovery can tell it from a loss:
 //
