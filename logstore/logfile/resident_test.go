@@ -53,11 +53,10 @@ func TestPopulateOfACutFile(t *testing.T) {
 	if got := touch(uintptr(unsafe.Pointer(&mem[0])), 16*pageBytes); got != 2 {
 		t.Errorf("%d pages were read, want the 2 that are left", got)
 	}
-	if err := Load(int(file.Fd()), 0, len(mem), mem); err != nil {
-		t.Fatal(err)
-	}
-	if err := Load(int(file.Fd()), 100, len(mem)-100, mem[100:]); err != nil {
-		t.Fatal(err)
+	for _, from := range []int{0, 100} {
+		if err := Load(int(file.Fd()), int64(from), len(mem)-from, mem[from:]); err == nil {
+			t.Errorf("from byte %d on, the missing pages are not reported", from)
+		}
 	}
 	if !Resident(int(file.Fd()), 0, 2*pageBytes, mem[:2*pageBytes]) {
 		t.Error("what is left of the file is not in memory")
