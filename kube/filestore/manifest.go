@@ -17,16 +17,10 @@ import (
 	"kaas/meta"
 )
 
-// parseManifest reads one YAML or JSON document with kubectl's rules. The object is
+// manifest reads one YAML or JSON document with kubectl's rules. The object is
 // nil for an empty document and for one of another kind. Status that can't be read
 // counts as absent: it is the reconciler's, not the user's. The note says what has
 // no effect, most likely by mistake.
-func parseManifest(text string) (object meta.Object, note string, err error) {
-	document, err := new(yamlReader).manifest(text)
-	return document.object, document.note, err
-}
-
-// manifest is parseManifest within the budget of a file.
 func (r *yamlReader) manifest(text string) (parsedDocument, error) {
 	tree, root, err := r.tree(text)
 	if err != nil || tree == nil {

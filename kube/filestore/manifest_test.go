@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"kaas/meta"
 )
 
 // The test cases of RFC 7386, appendix A, as far as both sides are objects at the root,
@@ -79,4 +81,9 @@ func TestTypeErrorsAreInWords(t *testing.T) {
 	if _, err := parseFile(good + "---\n" + good + "spec: {partitions: two}\n"); err == nil || err.Error() != want {
 		t.Error(err)
 	}
+}
+
+func parseManifest(text string) (object meta.Object, note string, err error) {
+	document, err := new(yamlReader).manifest(text)
+	return document.object, document.note, err
 }
