@@ -13,6 +13,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/internal/takeover"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/registry"
 	"kaas/logstore/volume"
 )
@@ -136,12 +137,11 @@ func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 	p.SetConfig(c)
 	err := d.Sync()
 	if err == nil {
-		t := d.opener.Task(&p.Log, path)
-		t.Arriving = true
+		var found *recovery.Result
 		unpin := d.Pin(path)
-		err = d.opener.Open(&p.Log, t)
+		found, _, err = d.opener.Open(&p.Log, recovery.OnArrival, recovery.Known{CleanedTo: -1})
 		unpin()
-		if t.Stop != nil && d.OnCephFS && s.Shared() { // it was released; a takeover makes a new directory
+		if err == nil && found.Stopped && d.OnCephFS && s.Shared() { // it was released; a takeover makes a new directory
 			p.recallAtMs.Store(s.upMs() + recallDelayMs)
 		}
 	}

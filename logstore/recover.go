@@ -14,6 +14,7 @@ import (
 	"kaas/internal/storage/reopen"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
+	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
 
@@ -158,14 +159,12 @@ func (s *Store) waitingForSpace(d *logDir) (logs []commit.Log) {
 // openPartition recovers one directory and puts it in the map; a failure takes only this partition down.
 func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *volume.State) {
 	p := s.newPartition(d, key, path)
-	t := d.opener.Task(&p.Log, path)
-	st.Tell(key, t)
-	err := d.opener.Open(&p.Log, t)
-	if err == nil && t.Gaps > 0 {
+	found, stats, err := d.opener.Open(&p.Log, recovery.AtStart, st.Known(key, d.UsedByKafka))
+	if err == nil && stats.Losses > 0 {
 		p.enlist() // so that missing first segments are reported once
 	}
 	if err == nil {
-		reopen.WriteLargeSnapshots(&p.Log, t)
+		reopen.WriteLargeSnapshots(&p.Log, stats)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +173,7 @@ func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *vo
 	if other := s.Get(key.Topic, key.Partition); err == nil && other != nil {
 		err = fmt.Errorf("the partition is in %s, too, and is served from neither: move one of them away", other.Path())
 		p.Close()
-		if t.Unwritten == nil {
+		if found.Unwritten == nil {
 			recovered := *st
 			recovered.Journal = nil // what it had is in the files
 			st = &recovered

@@ -270,7 +270,7 @@ func TestStartLeavesSmallSnapshotsToTheJanitor(t *testing.T) {
 	returned := make(chan struct{})
 	go func() {
 		defer close(returned)
-		reopen.WriteLargeSnapshots(&p.Log, &recovery.Task{SnapshotBytes: 100 * 150})
+		reopen.WriteLargeSnapshots(&p.Log, recovery.Stats{SnapshotBytes: 100 * 150})
 	}()
 	select {
 	case <-returned:

@@ -9,6 +9,7 @@ import (
 	"kaas/internal/storage/handover"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
 
@@ -77,9 +78,7 @@ func (s *Store) unstray(key checkpoint.Key, topicID [16]byte, c Config) (*Partit
 	p.SetConfig(c)
 	err = d.Sync()
 	if err == nil {
-		t := d.opener.Task(&p.Log, path)
-		st.Tell(key, t)
-		err = d.opener.Open(&p.Log, t)
+		_, _, err = d.opener.Open(&p.Log, recovery.AtStart, st.Known(key, d.UsedByKafka))
 	}
 	if err != nil { // tried again by mend
 		err = failed(err)

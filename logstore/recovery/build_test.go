@@ -136,7 +136,7 @@ func (b builder) write(name string, content []byte) {
 
 func batchAt(t *testing.T, offset int64) []byte {
 	b := batch.Builder{BaseOffset: offset}
-	b.Append(1000+offset, nil, fmt.Appendf(nil, "%0100d", offset))
+	b.Append(1000+offset%1000, nil, fmt.Appendf(nil, "%0100d", offset))
 	built, err := b.Build(nil)
 	testutil.Must(t, err)
 	batch.View(built).SetPartitionLeaderEpoch(0)

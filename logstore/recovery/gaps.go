@@ -212,3 +212,64 @@ func NoteGap(fsys vfs.FS, dir, topic string) error {
 }
 
 var coordinatorTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
+
+// firstClockEpoch is the leader epoch of March 2022. Only checkpoint.SkippedEpoch gets that high.
+const firstClockEpoch = 1 << 26
+
+// placeGap places a gap that is due, once the log's end and its epochs are known. A copy of another
+// cluster's partition gives out no offsets, so its gap waits for the promotion.
+func (l *draft) placeGap(nowMs int64) error {
+	if l.lacksGap() {
+		if err := l.dir.noteGap(); err != nil {
+			return err
+		}
+	}
+	gaps := l.dir.plan.Gaps
+	l.Gaps = gaps
+	if l.Mirror.Following() {
+		return nil
+	}
+	resumeAt := gaps.ResumeAt()
+	if gaps.Due || l.EndOffset < gaps.Before(resumeAt) {
+		known := max(l.Epochs.Latest(), gaps.LeaderEpoch, 0)
+		if l.Mirror != nil {
+			known = max(known, l.Mirror.ServingEpoch)
+		}
+		gaps = gaps.Placed(l.LogStart, l.EndOffset, nowMs)
+		gaps.LeaderEpoch = checkpoint.SkippedEpoch(known, time.UnixMilli(nowMs))
+		if err := gaps.Write(l.dir.fs, l.dir.path); err != nil {
+			return err
+		}
+		l.dir.logger.Debug("new records will follow a gap", "dir", l.dir.path,
+			"endOffset", l.EndOffset, "nextOffset", gaps.ResumeAt(), "leaderEpoch", gaps.LeaderEpoch)
+		l.Gaps = gaps
+	}
+	if gaps.LeaderEpoch > 0 {
+		l.Epochs.Assign(gaps.LeaderEpoch, l.EndOffset)
+	}
+	return nil
+}
+
+// lacksGap reports whether the leader epochs show a loss that kaas-gaps does not: the epoch was
+// raised by the clock, and no batch has been written since. A promotion raises it too, with or
+// without a gap, so the epochs of a mirrored partition show nothing.
+func (l *draft) lacksGap() bool {
+	gaps, latest := l.dir.plan.Gaps, l.Epochs.Latest()
+	if gaps.Due || gaps.LeaderEpoch > 0 || l.Mirror != nil || latest < firstClockEpoch {
+		return false
+	}
+	before := int32(firstClockEpoch - 1)
+	if offsetgap.MayFollow(l.EndOffset) { // its batches have the epoch of an earlier gap
+		before = latest - 1
+	}
+	_, raisedAt := l.Epochs.EndOffset(before, l.EndOffset)
+	return raisedAt == l.EndOffset
+}
+
+func (d *directory) noteGap() (err error) {
+	if err := NoteGap(d.fs, d.path, d.plan.Key.Topic); err != nil {
+		return err
+	}
+	d.plan.Gaps, err = ReadGaps(d.fs, d.path)
+	return err
+}

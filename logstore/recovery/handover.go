@@ -3,7 +3,6 @@ package recovery
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -60,9 +59,9 @@ type Length struct{ SizeBytes, EndOffset int64 }
 // Encode returns the contents of the file.
 func (l Length) Encode() []byte { return encodeNumbers(l.SizeBytes, l.EndOffset) }
 
-// ReadLength reads the length of a segment. A damaged file is replaced by a walk over the batch headers
+// readLength reads the length of a segment. A damaged file is replaced by a walk over the batch headers
 // up to the base offset of the next segment; next is -1 if there is none.
-func ReadLength(fsys vfs.FS, dir string, base, next int64) (Length, error) {
+func readLength(fsys vfs.FS, dir string, base, next int64) (Length, error) {
 	n, err := readNumbers(fsys, layout.SegmentFile(dir, base, layout.LengthSuffix), 2)
 	if err == nil {
 		return Length{n[0], n[1]}, nil
@@ -89,10 +88,7 @@ func ReadLength(fsys vfs.FS, dir string, base, next int64) (Length, error) {
 // RemoveLength removes the length of a segment whose .log has lost its name. In the other order a crash
 // would add a deposed leader's bytes to the log.
 func RemoveLength(fsys vfs.FS, dir string, base int64) error {
-	if err := fsys.Remove(layout.SegmentFile(dir, base, layout.LengthSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return removeIfExists(fsys, layout.SegmentFile(dir, base, layout.LengthSuffix))
 }
 
 // encodeNumbers makes one line: the version, the numbers, and the CRC-32C of what precedes it.

@@ -2,7 +2,9 @@ package recovery
 
 import (
 	"fmt"
+	"log/slog"
 
+	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 )
 
@@ -11,25 +13,29 @@ import (
 // fetch those records again, and would pass for complete.
 
 // fetchesAgain reports whether the log is a copy that gets everything from this offset on from its
-// source again. So it is for what a power failure has torn, which is never known to be acknowledged.
-func (t *Task) fetchesAgain(offset int64) bool {
-	m := t.plan.Mirror
-	return m.Following() && m.Stopped == "" && offset >= max(t.plan.Acknowledged, t.CleanedTo)
+// source again. That holds for what a power failure has torn, which is never known to be acknowledged.
+func (p *Plan) fetchesAgain(offset int64) bool {
+	return p.Mirror.Following() && p.Mirror.Stopped == "" && offset >= max(p.Acknowledged, p.CleanedTo)
 }
 
-// StopCopy stops the log for good if it is a copy. It must succeed before the log goes on without
-// the offsets [from, to). It needs only FS, Dir and Logger.
-func (t *Task) StopCopy(from, to int64) error {
-	m, err := checkpoint.ReadMirror(t.FS, t.Dir)
+// StopCopy stops a log for good if it is a copy. It must succeed before the log goes on without
+// the offsets [from, to).
+func StopCopy(fsys vfs.FS, logger *slog.Logger, dir string, from, to int64) error {
+	d := directory{fs: fsys, logger: logger, path: dir, plan: new(Plan)}
+	return d.stopCopy(from, to)
+}
+
+func (d *directory) stopCopy(from, to int64) error {
+	m, err := checkpoint.ReadMirror(d.fs, d.path)
 	if err != nil || from >= to || !m.Following() || m.Stopped != "" {
 		return err
 	}
 	m.Stopped = fmt.Sprintf("the volume here has lost the offsets %d to %d of the copy; %s",
 		from, to-1, checkpoint.StoppedCopyAdvice)
-	if err := m.Write(t.FS, t.Dir); err != nil {
+	if err := m.Write(d.fs, d.path); err != nil {
 		return err
 	}
-	t.plan.Mirror = m
-	t.Logger.Error("mirroring of a partition has stopped", "dir", t.Dir, "reason", m.Stopped)
+	d.plan.Mirror = m
+	d.logger.Error("mirroring of a partition has stopped", "dir", d.path, "reason", m.Stopped)
 	return nil
 }

@@ -19,29 +19,36 @@ import (
 )
 
 // maxPlaceholderSegments keeps a wrong offset in a file's name, or the loss of kaas-gaps, from filling
-// the disk. The rest of a longer gap is entered into that file.
+// the disk. The rest of a longer hole is entered into that file.
 const maxPlaceholderSegments = 1024
 
-// writePlaceholder writes the segment that stands for the lost offsets of a gap: a batch without
-// records, as compaction leaves them, and a marker for each transaction that began before the gap and
-// ended in it. Consumers read through it to the next record or to the high watermark, and the next
-// start finds no gap. The log file comes last, so a crash leaves the gap to be found again.
-func (t *Task) writePlaceholder(h gap) error {
-	states, _, err := statesAt(t.FS, t.Dir, h.before.BaseOffset, h.before.SizeBytes, math.MaxInt64)
+// placeholder is the segment that stands for the lost offsets of a hole. It has a batch without
+// records, as compaction leaves them, and a marker for each transaction that began before the hole
+// and ended in it. Consumers read through it to the next record or to the high watermark, and the
+// next start finds no hole.
+type placeholder struct {
+	hole
+	dir *directory
+	log *draft
+}
+
+// write writes the log file last, so that a crash leaves the hole to be found again.
+func (p *placeholder) write(nowMs int64) error {
+	states, _, err := statesAt(p.dir.fs, p.dir.path, p.before.BaseOffset, p.before.SizeBytes, math.MaxInt64)
 	if err != nil {
-		return fmt.Errorf("the transactions that are open at the lost offset %d cannot be found: %w", h.from, err)
+		return fmt.Errorf("the transactions that are open at the lost offset %d cannot be found: %w", p.from, err)
 	}
-	markers, err := t.lostMarkers(h, states)
+	markers, err := p.lostMarkers(states)
 	if err != nil {
 		return err
 	}
-	end := min(h.to, h.from+math.MaxInt32) // all that one segment can span
-	markers = markers[:min(int64(len(markers)), end-h.from)]
+	end := min(p.to, p.from+math.MaxInt32) // all that one segment can span
+	markers = markers[:min(int64(len(markers)), end-p.from)]
 	next := end - int64(len(markers))
-	epoch := t.epochBefore(h.before)
+	epoch := p.epochBefore()
 	var log []byte
-	if next > h.from {
-		log = emptyBatch(h.from, next, epoch)
+	if next > p.from {
+		log = EmptyBatch(p.from, next, epoch)
 	}
 	var aborted []index.AbortedTxn
 	for _, v := range markers {
@@ -54,42 +61,42 @@ func (t *Task) writePlaceholder(h gap) error {
 		if a, ok := states.AbortedBy(v, m); ok {
 			aborted = append(aborted, a)
 		}
-		states.Apply(v, m, producer.Position{Offset: next, Base: h.from, At: int64(len(log))}, t.NowMs)
+		states.Apply(v, m, producer.Position{Offset: next, Base: p.from, At: int64(len(log))}, nowMs)
 		log, next = append(log, v...), next+1
 	}
-	if err := t.replaceAborted(h.from, aborted); err != nil {
+	if err := p.dir.replaceAborted(p.from, aborted); err != nil {
 		return err
 	}
-	for _, at := range t.plan.Snapshots {
-		if at > h.from && at < h.to { // a replay from there would pass over the markers
-			err = errors.Join(err, t.removeFiles(at, layout.SnapshotSuffix))
+	for _, at := range p.dir.plan.Snapshots {
+		if at > p.from && at < p.to { // a replay from there would pass over the markers
+			err = errors.Join(err, p.dir.removeFiles(at, layout.SnapshotSuffix))
 		}
 	}
 	if err != nil {
 		return err
 	}
-	if err := t.writePlaceholderLog(h.from, log); err != nil {
+	if err := p.writeLog(p.from, log); err != nil {
 		return err
 	}
-	if err := t.trimAborted(h); err != nil {
+	if err := p.trimAborted(); err != nil {
 		return err
 	}
-	return t.extendPlaceholder(end, h.to, epoch)
+	return p.extend(end, epoch)
 }
 
-// extendPlaceholder fills the part of a gap that its first segment cannot span.
-func (t *Task) extendPlaceholder(from, to int64, leaderEpoch int32) error {
-	if to-from > maxPlaceholderSegments*math.MaxInt32 {
-		t.plan.Gaps = t.plan.Gaps.Including(from, to)
-		return t.plan.Gaps.Write(t.FS, t.Dir)
+// extend fills the offsets from where the first segment has to end.
+func (p *placeholder) extend(from int64, leaderEpoch int32) error {
+	if p.to-from > maxPlaceholderSegments*math.MaxInt32 {
+		p.dir.plan.Gaps = p.dir.plan.Gaps.Including(from, p.to)
+		return p.dir.plan.Gaps.Write(p.dir.fs, p.dir.path)
 	}
-	for from < to {
-		end := from + min(to-from, math.MaxInt32)
+	for from < p.to {
+		end := from + min(p.to-from, math.MaxInt32)
 		// A lost segment may have had the same base offset.
-		if err := t.replaceAborted(from, nil); err != nil {
+		if err := p.dir.replaceAborted(from, nil); err != nil {
 			return err
 		}
-		if err := t.writePlaceholderLog(from, emptyBatch(from, end, leaderEpoch)); err != nil {
+		if err := p.writeLog(from, EmptyBatch(from, end, leaderEpoch)); err != nil {
 			return err
 		}
 		from = end
@@ -97,16 +104,16 @@ func (t *Task) extendPlaceholder(from, to int64, leaderEpoch int32) error {
 	return nil
 }
 
-func (t *Task) writePlaceholderLog(base int64, log []byte) error {
-	if err := t.removeFiles(base, layout.IndexSuffix, layout.TimeIndexSuffix); err != nil {
+func (p *placeholder) writeLog(base int64, log []byte) error {
+	if err := p.dir.removeFiles(base, layout.IndexSuffix, layout.TimeIndexSuffix); err != nil {
 		return err
 	}
-	return vfs.WriteFileAtomic(t.FS, layout.SegmentFile(t.Dir, base, layout.LogSuffix), t.Dir, log)
+	return vfs.WriteFileAtomic(p.dir.fs, p.dir.file(base, layout.LogSuffix), p.dir.path, log)
 }
 
-// emptyBatch is a record batch that spans the offsets [from, to) and has no records and no producer.
+// EmptyBatch is a record batch that spans the offsets [from, to) and has no records and no producer.
 // Its timestamps are 0, like those of the markers, so a placeholder never holds retention back.
-func emptyBatch(from, to int64, leaderEpoch int32) []byte {
+func EmptyBatch(from, to int64, leaderEpoch int32) []byte {
 	be := binary.BigEndian
 	summed := be.AppendUint32(make([]byte, 2), uint32(to-1-from))  // attributes, last offset delta
 	summed = append(summed, make([]byte, 8+8)...)                  // timestamps
@@ -118,53 +125,54 @@ func emptyBatch(from, to int64, leaderEpoch int32) []byte {
 	return append(be.AppendUint32(b, crc32c.Sum(summed)), summed...)
 }
 
-// epochBefore is the leader epoch of the last batch at or before the end of g, or 0.
-func (t *Task) epochBefore(g *Segment) int32 {
-	for _, g := range slices.Backward(t.log.Segments[:slices.Index(t.log.Segments, g)+1]) {
-		if last, _, err := t.lastHeader(g, 0); err == nil && last != nil {
+// epochBefore is the leader epoch of the last batch before the hole, or 0.
+func (p *placeholder) epochBefore() int32 {
+	for _, g := range slices.Backward(p.log.Segments[:slices.Index(p.log.Segments, p.before)+1]) {
+		if last, _, err := p.dir.lastHeader(g, 0); err == nil && last != nil {
 			return last.PartitionLeaderEpoch()
 		}
 	}
 	return 0
 }
 
-// lostMarkers makes the markers of the transactions that were open before the gap and ended in it.
+// lostMarkers makes the markers of the transactions that were open before the hole and ended in it.
 // Without them, aborted records would become readable, or the last stable offset would never move. A
 // transaction whose outcome is lost is aborted. One that is not known to have ended stays open.
-func (t *Task) lostMarkers(h gap, states *producer.States) (markers []batch.View, err error) {
+func (p *placeholder) lostMarkers(states *producer.States) (markers []batch.View, err error) {
 	open := openTransactions(states)
 	if len(open) == 0 {
 		return nil, nil
 	}
-	aborted, complete := t.abortedInGap(h)
-	committed, err := t.markersSetAside(h)
+	aborted, complete := p.abortedInHole()
+	committed, err := p.markersSetAside()
 	if err != nil {
 		return nil, err
 	}
-	after, snapshotErr := decodeSnapshot(t.FS, t.Dir, h.to)
+	after, snapshotErr := decodeSnapshot(p.dir.fs, p.dir.path, p.to)
 	var openAfter map[int64]producer.Producer
 	if snapshotErr == nil {
 		openAfter = openTransactions(after)
 	}
 	for _, id := range slices.Sorted(maps.Keys(open)) {
-		p := open[id]
+		txn := open[id]
 		commit, marked := committed[id]
 		switch later, stillOpen := openAfter[id]; {
-		case slices.ContainsFunc(aborted, func(a index.AbortedTxn) bool { return a.ProducerID == id && a.FirstOffset <= p.TxnFirstOffset }):
+		case slices.ContainsFunc(aborted, func(a index.AbortedTxn) bool { return a.ProducerID == id && a.FirstOffset <= txn.TxnFirstOffset }):
 			commit = false
-		case stillOpen && later.TxnFirstOffset < h.from:
+		case stillOpen && later.TxnFirstOffset < p.from:
 			continue
 		case marked:
 		case snapshotErr != nil:
-			t.Logger.Warn("a transaction is open at lost offsets; if its marker was among them, abort it with kafka-transactions.sh",
-				"dir", t.Dir, "producerId", id, "startOffset", p.TxnFirstOffset)
+			p.dir.logger.Warn("a transaction is open at lost offsets; if its marker was among them, abort it with kafka-transactions.sh",
+				"dir", p.dir.path, "producerId", id, "startOffset", txn.TxnFirstOffset)
 			continue
 		case complete:
 			commit = true
 		default:
-			t.Logger.Error("the outcome of a transaction is lost: it is aborted in this partition", "dir", t.Dir, "producerId", id, "startOffset", p.TxnFirstOffset)
+			p.dir.logger.Error("the outcome of a transaction is lost: it is aborted in this partition",
+				"dir", p.dir.path, "producerId", id, "startOffset", txn.TxnFirstOffset)
 		}
-		markers = append(markers, batch.EndTxnMarker(nil, id, p.Epoch, commit, max(p.CoordinatorEpoch, 0), 0))
+		markers = append(markers, batch.EndTxnMarker(nil, id, txn.Epoch, commit, max(txn.CoordinatorEpoch, 0), 0))
 	}
 	return markers, nil
 }
@@ -179,24 +187,24 @@ func openTransactions(states *producer.States) map[int64]producer.Producer {
 	return open
 }
 
-// abortedInGap collects what the surviving transaction indexes say of the gap. complete means that
+// abortedInHole collects what the surviving transaction indexes say of the hole. complete means that
 // they cover all of it, so a transaction that ended there without an entry was committed.
-func (t *Task) abortedInGap(h gap) (aborted []index.AbortedTxn, complete bool) {
-	bases := []int64{h.before.BaseOffset}
-	for _, base := range t.plan.Orphans {
-		if base >= h.from && base < h.to {
+func (p *placeholder) abortedInHole() (aborted []index.AbortedTxn, complete bool) {
+	bases := []int64{p.before.BaseOffset}
+	for _, base := range p.dir.plan.Orphans {
+		if base >= p.from && base < p.to {
 			bases = append(bases, base)
 		}
 	}
-	complete = slices.Contains(bases[1:], h.from) || slices.ContainsFunc(t.plan.SetAside, func(r Range) bool { return r.From == h.from })
-	for _, at := range t.plan.Snapshots { // there is one at the base offset of each segment
-		complete = complete && (at <= h.from || at >= h.to || slices.Contains(bases, at))
+	complete = slices.Contains(bases[1:], p.from) || slices.ContainsFunc(p.dir.plan.SetAside, func(r Range) bool { return r.From == p.from })
+	for _, at := range p.dir.plan.Snapshots { // there is one at the base offset of each segment
+		complete = complete && (at <= p.from || at >= p.to || slices.Contains(bases, at))
 	}
 	for _, base := range bases {
-		files := t.readAborted(&Segment{BaseOffset: base, dir: t.Dir, Sealed: true, hasTxnCopy: t.plan.Has(base, layout.TxnCopySuffix)})
+		files := p.dir.readAborted(&Segment{BaseOffset: base, dir: p.dir.path, Sealed: true, hasTxnCopy: p.dir.plan.Has(base, layout.TxnCopySuffix)})
 		complete = complete && files.Doubt() == nil
 		for _, a := range files.All {
-			if a.LastOffset >= h.from {
+			if a.LastOffset >= p.from {
 				aborted = append(aborted, a)
 			}
 		}
@@ -204,10 +212,10 @@ func (t *Task) abortedInGap(h gap) (aborted []index.AbortedTxn, complete bool) {
 	return aborted, complete
 }
 
-// markersSetAside tells for each producer whether its first intact marker in the gap is a commit.
-func (t *Task) markersSetAside(h gap) (map[int64]bool, error) {
+// markersSetAside tells for each producer whether its first intact marker in the hole is a commit.
+func (p *placeholder) markersSetAside() (map[int64]bool, error) {
 	committed := map[int64]bool{}
-	slices.SortStableFunc(t.plan.SetAside, func(a, b Range) int { return cmp.Compare(a.From, b.From) })
+	slices.SortStableFunc(p.dir.plan.SetAside, func(a, b Range) int { return cmp.Compare(a.From, b.From) })
 	w := logscan.Walker{FailOnEIO: true}
 	note := func(b logscan.Batch) {
 		id := b.Header.ProducerID()
@@ -218,11 +226,11 @@ func (t *Task) markersSetAside(h gap) (map[int64]bool, error) {
 			committed[id] = m.IsCommit()
 		}
 	}
-	for _, r := range t.plan.SetAside {
-		if r.From < h.from || r.From >= h.to {
+	for _, r := range p.dir.plan.SetAside {
+		if r.From < p.from || r.From >= p.to {
 			continue
 		}
-		sc, err := OpenScanner(t.FS, r.File)
+		sc, err := OpenScanner(p.dir.fs, r.File)
 		if err != nil {
 			return nil, err
 		}
@@ -234,26 +242,15 @@ func (t *Task) markersSetAside(h gap) (map[int64]bool, error) {
 	return committed, nil
 }
 
-// trimAborted takes the markers of the gap out of the transaction index of the segment before it.
-func (t *Task) trimAborted(h gap) error {
-	if h.before.BaseOffset == h.from {
+// trimAborted takes the markers of the hole out of the transaction index of the segment before it.
+func (p *placeholder) trimAborted() error {
+	if p.before.BaseOffset == p.from {
 		return nil // the placeholder has replaced it
 	}
-	files := t.readAborted(h.before)
-	kept := slices.DeleteFunc(slices.Clone(files.All), func(a index.AbortedTxn) bool { return a.LastOffset >= h.from })
+	files := p.dir.readAborted(p.before)
+	kept := slices.DeleteFunc(slices.Clone(files.All), func(a index.AbortedTxn) bool { return a.LastOffset >= p.from })
 	if len(kept) == len(files.All) || files.Doubt() != nil { // a damaged one is made again from the log
 		return nil
 	}
-	return t.replaceAborted(h.before.BaseOffset, kept)
-}
-
-// replaceAborted replaces a transaction index, and removes the files that vouch for the old one.
-func (t *Task) replaceAborted(base int64, aborted []index.AbortedTxn) error {
-	if err := t.removeFiles(base, layout.SumsSuffix, layout.TxnCopySuffix); err != nil {
-		return err
-	}
-	if len(aborted) == 0 {
-		return t.removeFiles(base, layout.TxnIndexSuffix)
-	}
-	return vfs.WriteFileAtomic(t.FS, layout.SegmentFile(t.Dir, base, layout.TxnIndexSuffix), t.Dir, index.EncodeAbortedAll(aborted))
+	return p.dir.replaceAborted(p.before.BaseOffset, kept)
 }

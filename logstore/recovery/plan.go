@@ -14,22 +14,6 @@ import (
 	"kaas/logstore/layout"
 )
 
-// Known is what a log directory knows of one of its partitions.
-type Known struct {
-	Key     checkpoint.Key
-	TopicID [16]byte
-
-	Point        int64 // recovery point
-	LogStart     int64
-	CleanedTo    int64 // -1: nothing was cleaned
-	Acknowledged int64 // the offsets below it were acknowledged
-	// StartKnown says that the log starts at LogStart or ListedStart, whichever is larger.
-	StartKnown  bool
-	ListedStart int64
-	UsedByKafka bool
-	Journal     *journal.Contents // nil: there is none
-}
-
 // Plan is the log as it is once interrupted compactions are finished. Its lists ascend.
 type Plan struct {
 	// Known includes what the partition's own files add.
@@ -47,10 +31,10 @@ type Plan struct {
 
 	// LastDeleted is the highest base offset before the first segment that has .deleted files, or -1.
 	// On a full disk no checkpoint says that retention has passed it.
-	LastDeleted int64
-	StartNoted  int64   // the log start that stands in the directory itself
-	LinkedBelow int64   // the segments below it may have other names and must not be changed
-	Stop        []int64 // of the Handover
+	LastDeleted  int64
+	StartNoted   int64   // the log start that stands in the directory itself
+	LinkedBelow  int64   // the segments below it may have other names and must not be changed
+	HandoverStop []int64 // see Handover.Stop
 
 	HasDamageFile bool // see DamageName
 
@@ -214,7 +198,7 @@ func (p *Plan) readMetadata(name string) {
 		var h Handover
 		h, p.HandoverErr = ReadHandover(p.fs, p.Dir)
 		p.Point, p.LogStart, p.CleanedTo = max(p.Point, h.Point), max(p.LogStart, h.LogStart), max(p.CleanedTo, h.CleanedTo)
-		p.Acknowledged, p.LinkedBelow, p.Stop = max(p.Acknowledged, h.Acknowledged), h.LinkedBelow, h.Stop
+		p.Acknowledged, p.LinkedBelow, p.HandoverStop = max(p.Acknowledged, h.Acknowledged), h.LinkedBelow, h.Stop
 	}
 }
 
@@ -246,7 +230,7 @@ func (p *Plan) findSegments(logs []int64, swapFiles []segmentFile) {
 		if g.Swapping { // a length is the old file's
 			g.File += layout.SwapSuffix
 		} else if p.Has(base, layout.LengthSuffix) {
-			g.Length, g.LengthErr = ReadLength(p.fs, p.Dir, base, g.Next)
+			g.Length, g.LengthErr = readLength(p.fs, p.Dir, base, g.Next)
 			g.Limited, p.LinkedBelow = g.LengthErr == nil, max(p.LinkedBelow, g.Length.EndOffset)
 		}
 	}

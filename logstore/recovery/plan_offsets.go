@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"kaas/internal/base/logscan"
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
@@ -148,4 +149,23 @@ func (p *Plan) LastIndexEntry(base int64) (relativeOffset, position int64, ok bo
 	}
 	relativeOffset, position = int64(binary.BigEndian.Uint32(entry[:])), int64(binary.BigEndian.Uint32(entry[4:]))
 	return relativeOffset, position, position > 0 && relativeOffset <= math.MaxInt32
+}
+
+// FindEndOffset is the offset after the last batch of a partition's directory. It changes nothing.
+func FindEndOffset(fsys vfs.FS, dir string) (int64, error) {
+	plan, err := ReadPlan(fsys, dir, Known{})
+	if err != nil || len(plan.Segments) == 0 {
+		return 0, err
+	}
+	return plan.usedEnd(plan.Segments[len(plan.Segments)-1])
+}
+
+// usedEnd is the offset after all that the bytes of a segment may have used, damaged or not.
+func (p *Plan) usedEnd(g PlannedSegment) (int64, error) {
+	sc, err := OpenScanner(p.fs, g.File)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = sc.File.Close() }() // only read from
+	return logscan.UsedEnd(sc.File, 0, g.Limit(sc.Size), g.Base)
 }

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"slices"
 
-	"kaas/internal/base/logscan"
 	"kaas/internal/base/remotelog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -15,8 +14,8 @@ import (
 
 // This file decides what kaas-remote means for the local segments.
 
-// RemoteAdvice is the remedy for ErrRemoteLost.
-const RemoteAdvice = "a broker with object.storage.url rebuilds the file from the bucket; otherwise stop all brokers and run kaas doctor --repair --bucket s3://BUCKET/PREFIX (or azblob://CONTAINER/PREFIX)"
+// remoteAdvice is the remedy for ErrRemoteLost.
+const remoteAdvice = "a broker with object.storage.url rebuilds the file from the bucket; otherwise stop all brokers and run kaas doctor --repair --bucket s3://BUCKET/PREFIX (or azblob://CONTAINER/PREFIX)"
 
 // ErrRemoteLost says that the log starts before its first local segment, and that kaas-remote does not tell
 // where all records in between are. They are not deleted, and cannot be read until the file is rebuilt.
@@ -66,14 +65,10 @@ func (p *Plan) endsBy(g PlannedSegment, end int64) error {
 	if g.Next >= 0 && g.Next <= end {
 		return nil
 	}
-	sc, err := OpenScanner(p.fs, g.File)
+	used, err := p.usedEnd(g)
 	if errors.Is(err, fs.ErrNotExist) { // a running broker has just evicted it
 		return nil
-	} else if err != nil {
-		return err
 	}
-	defer func() { _ = sc.File.Close() }() // only read from
-	used, err := logscan.UsedEnd(sc.File, 0, g.Limit(sc.Size), g.Base)
 	if err == nil && used > end {
 		err = fmt.Errorf("%s: %w: it ends at offset %d, inside %s", remotelog.Path(p.Dir), checkpoint.ErrDamaged, end, g.File)
 	}

@@ -20,8 +20,8 @@ import (
 // them. But the cleaners of kaas and Kafka write a time index with the file, and it has a temporary
 // name until the last old segment is gone. docs/dev/formats/operations.md has the rules.
 
-// ErrKeepOldSegments says that a swap file is stray or unusable, and replaces no segment.
-var ErrKeepOldSegments = errors.New("it is not the output of a compaction that can be finished")
+// errStraySwap says that a swap file is stray or unusable, and replaces no segment.
+var errStraySwap = errors.New("it is not the output of a compaction that can be finished")
 
 // Swap is the verdict on one <base>.log.swap.
 type Swap struct {
@@ -44,7 +44,7 @@ func judgeSwaps(fsys vfs.FS, dir string, bases, logs []int64) (swaps []Swap, err
 		s := Swap{File: layout.SegmentFile(dir, base, layout.LogSuffix+layout.SwapSuffix), Base: base}
 		if base < covered {
 			s.Stray = stray("it begins inside another swap file")
-		} else if s.End, err = SwapEnd(fsys, dir, base, logs); errors.Is(err, ErrKeepOldSegments) {
+		} else if s.End, err = swapEnd(fsys, dir, base, logs); errors.Is(err, errStraySwap) {
 			s.Stray = err
 		} else if err != nil {
 			return nil, err
@@ -56,12 +56,12 @@ func judgeSwaps(fsys vfs.FS, dir string, bases, logs []int64) (swaps []Swap, err
 }
 
 func stray(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", ErrKeepOldSegments, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s", errStraySwap, fmt.Sprintf(format, args...))
 }
 
-// SwapEnd returns the end offset of <base>.log.swap. It replaces the segments from base up to there.
+// swapEnd returns the end offset of <base>.log.swap. It replaces the segments from base up to there.
 // logs are the base offsets of the directory's .log files.
-func SwapEnd(fsys vfs.FS, dir string, base int64, logs []int64) (int64, error) {
+func swapEnd(fsys vfs.FS, dir string, base int64, logs []int64) (int64, error) {
 	j := &judge{fs: fsys, dir: dir, base: base, logs: slices.Sorted(slices.Values(logs)), oldThere: slices.Contains(logs, base)}
 	if len(logs) > 0 && base >= slices.Max(logs) {
 		return 0, stray("no sealed segment can begin at offset %d", base)
@@ -155,7 +155,7 @@ func (j *judge) checkPlace() error {
 	if i < len(j.logs) {
 		next = j.logs[i]
 	}
-	if l, err := ReadLength(j.fs, j.dir, j.logs[i-1], next); err == nil && l.EndOffset <= j.base {
+	if l, err := readLength(j.fs, j.dir, j.logs[i-1], next); err == nil && l.EndOffset <= j.base {
 		return nil // what a linked segment holds beyond its length is not part of the log
 	}
 	before := logCursor{fs: j.fs, dir: j.dir, bases: j.logs[i-1:]}

@@ -15,70 +15,103 @@ import (
 	"kaas/logstore/producer"
 )
 
-// replay brings producer state, open transactions and the transaction indexes to the end of the log: from the newest
-// snapshot that holds, by the batch headers behind it. Lost epochs come back on the same way.
-func (t *Task) replay() error {
-	l := &t.log
-	if err := t.loadRemoteEpochs(); err != nil {
+const (
+	// With more than manyProducers, or a snapshot of manyProducersBytes, a recovery needs more
+	// memory for them than for its read buffer.
+	manyProducers      = 2048
+	manyProducersBytes = 128 << 10
+	// sealSnapshotsBytes bounds the complete snapshots that a recovery makes for older segments.
+	sealSnapshotsBytes = 1 << 20
+)
+
+// replayer brings the producers, their open transactions and the transaction indexes to the end of
+// the log. It begins with the newest valid snapshot, and applies the batch headers after it. Lost
+// leader epochs come from the same headers.
+type replayer struct {
+	in  *Input
+	dir *directory
+	log *draft
+
+	snapshots snapshotUse
+	hasMemory bool // AwaitMemory has returned
+}
+
+// snapshotUse is what a replay has learnt about the producer snapshots.
+type snapshotUse struct {
+	used    int64    // the offset of the one that it began with, or -1
+	outside []string // the files of those that lie outside the log
+}
+
+func (r *replayer) replay() error {
+	l := r.log
+	if err := l.loadRemoteEpochs(); err != nil {
 		return err
 	}
-	if l.Clean && !t.Stop.ProducersKnown && !t.needEpochs() {
-		l.Producers, t.used = producer.New(), -1
+	if l.clean && !r.dir.plan.Stop.ProducersKnown && !l.needEpochs() {
+		l.Producers, r.snapshots.used = producer.New(), -1
 		return nil
 	}
-	states, from := t.readSnapshot(l.EndOffset)
-	t.useProducers(states)
-	t.used = from
-	if err := t.continueRemote(); err != nil {
+	states, from := r.readSnapshot()
+	r.useProducers(states)
+	r.snapshots.used = from
+	if err := r.continueRemote(); err != nil {
 		return err
 	}
 	from = max(from, l.Segments[0].BaseOffset)
 	below := 0
 	for i, g := range l.Segments {
-		if g.EndOffset <= from && i < len(l.Segments)-1 && !t.needEpochs() {
+		if g.EndOffset <= from && i < len(l.Segments)-1 && !l.needEpochs() {
 			continue
 		}
-		if err := t.replaySegment(g, from); errors.Is(err, logfile.ErrTorn) && t.isDeleted(i) {
-			below = t.damagedBelow(i, err)
+		if err := r.replaySegment(g, from); errors.Is(err, logfile.ErrTorn) && l.isDeleted(i) {
+			below = l.damagedBelow(i, err)
 			continue
 		} else if err != nil {
 			return fmt.Errorf("%s: %w", g.path(layout.LogSuffix), err)
 		}
 		if i+1 < len(l.Segments) && l.Segments[i+1].BaseOffset >= from {
-			t.snapshotAt(g, l.Segments[i+1].BaseOffset)
+			r.snapshotAt(g, l.Segments[i+1].BaseOffset)
 		}
 	}
-	if err := t.dropBelow(below); err != nil {
+	if err := l.dropBelow(below); err != nil {
 		return err
 	}
-	if t.epochLost {
+	if l.epochsLost {
 		l.Epochs.TruncateStart(l.LogStart)
 	}
-	l.Producers.RankReplayed(t.NowMs, l.Active().CreatedMs)
-	return t.locateTransactions()
+	l.Producers.RankReplayed(r.in.NowMs, l.Active().CreatedMs)
+	return r.locateTransactions()
 }
 
-// readSnapshot loads the newest snapshot at or below offset that holds; -1: there is none.
-func (t *Task) readSnapshot(offset int64) (*producer.States, int64) {
-	for _, at := range slices.Backward(t.plan.Snapshots) {
-		name := layout.SegmentFile(t.Dir, at, layout.SnapshotSuffix)
-		if at > offset {
-			// It tells of records that are gone, and must not come back when others have taken their offsets.
-			t.remove = append(t.remove, name)
+// readSnapshot returns the newest valid snapshot within the log and its offset, or no producers and -1.
+func (r *replayer) readSnapshot() (*producer.States, int64) {
+	for _, at := range slices.Backward(r.dir.plan.Snapshots) {
+		name := r.dir.file(at, layout.SnapshotSuffix)
+		// One after the log must not come back when other records have taken its offsets. One
+		// before the log lacks the records and markers in between.
+		if at > r.log.EndOffset || at < r.log.Segments[0].BaseOffset {
+			r.snapshots.outside = append(r.snapshots.outside, name)
 			continue
 		}
-		if at < t.log.Segments[0].BaseOffset {
-			// Between it and the log there were records, and markers, that nobody can read any more.
-			t.remove = append(t.remove, name)
-			continue
-		}
-		s, err := t.loadSnapshot(at)
+		states, err := r.loadSnapshot(at)
 		if err == nil {
-			return s, at
+			return states, at
 		}
-		t.Logger.Warn("producer snapshot ignored", "file", name, "reason", err)
+		r.dir.logger.Warn("producer snapshot ignored", "file", name, "reason", err)
 	}
 	return producer.New(), -1
+}
+
+// loadSnapshot is decodeSnapshot, after waiting for memory if the file is large.
+func (r *replayer) loadSnapshot(at int64) (*producer.States, error) {
+	file, err := r.dir.fs.Stat(r.dir.file(at, layout.SnapshotSuffix))
+	if err != nil {
+		return nil, err
+	}
+	if file.SizeBytes > manyProducersBytes {
+		r.awaitMemory()
+	}
+	return decodeSnapshot(r.dir.fs, r.dir.path, at)
 }
 
 func decodeSnapshot(fsys vfs.FS, dir string, at int64) (*producer.States, error) {
@@ -94,42 +127,35 @@ func decodeSnapshot(fsys vfs.FS, dir string, at int64) (*producer.States, error)
 	return s, nil
 }
 
-// snapshotAt has the snapshot at the end of a sealed segment written when it is missing: the next recovery may have to
-// begin there, because retention may delete what lies before.
-func (t *Task) snapshotAt(g *Segment, offset int64) {
-	if _, there := slices.BinarySearch(t.plan.Snapshots, offset); there {
-		return
+// useProducers makes states the ones that the replay continues.
+func (r *replayer) useProducers(states *producer.States) {
+	if r.in.MaxProducers > 0 {
+		states.LimitIdle(r.in.MaxProducers)
 	}
-	l := &t.log
-	l.Producers.SnapshotOffset = offset
-	for i := range l.Seals {
-		if l.Seals[i].Segment == g {
-			l.Seals[i].Snapshot, l.Seals[i].SnapshotOffset = t.sealSnapshot(offset), offset
-			return
-		}
-	}
-	l.Seals = append(l.Seals, Seal{g, t.sealSnapshot(offset), offset})
+	r.log.Producers = states
 }
 
-// needEpochs says that leader epochs have to be read from a log that has records.
-func (t *Task) needEpochs() bool {
-	return t.epochLost && t.log.EndOffset > t.log.Segments[0].BaseOffset
+func (r *replayer) awaitMemory() {
+	if r.in.AwaitMemory != nil && !r.hasMemory {
+		r.in.AwaitMemory()
+		r.hasMemory = true
+	}
 }
 
-func (t *Task) replaySegment(g *Segment, from int64) error {
-	f, err := t.open(g)
+func (r *replayer) replaySegment(g *Segment, from int64) error {
+	f, err := r.dir.open(g)
 	if err != nil {
 		return err
 	}
-	aborted, before, err := t.keptAborted(g, from)
+	aborted, before, err := r.dir.keptAborted(g, from)
 	if err != nil {
 		return err
 	}
 	at := g.SizeBytes // only the transaction index is looked at
-	if t.needEpochs() {
+	if r.log.needEpochs() {
 		at = 0
 	} else if from < g.EndOffset {
-		if at, err = t.positionBefore(g, from); err != nil {
+		if at, err = r.log.positionBefore(g, from); err != nil {
 			return err
 		}
 	}
@@ -143,43 +169,40 @@ func (t *Task) replaySegment(g *Segment, from int64) error {
 		if v == nil {
 			break
 		}
-		if t.epochLost {
-			t.log.Epochs.Assign(v.PartitionLeaderEpoch(), v.BaseOffset())
+		if r.log.epochsLost {
+			r.log.Epochs.Assign(v.PartitionLeaderEpoch(), v.BaseOffset())
 		}
 		if v.LastOffset() < from || !v.HasProducerID() {
 			continue
 		}
-		if aborted, err = t.replayBatch(g, f, v, at, aborted); err != nil {
+		if r.log.Producers.Len() > manyProducers {
+			r.awaitMemory()
+		}
+		// The log does not have the time of the append. Counting from now expires no producer early.
+		position := producer.Position{Offset: v.BaseOffset(), Base: g.BaseOffset, At: at}
+		if aborted, err = applyBatch(r.log.Producers, f, v, position, r.in.NowMs, aborted); err != nil {
 			return err
 		}
 	}
-	aborted = t.keepRemoteBegins(aborted, before)
+	aborted = r.log.keepRemoteBegins(aborted, before)
 	g.Aborted = &aborted
 	// In place the file is written again: its last sync may have failed.
-	if !slices.Equal(aborted, before) || t.Durable >= 0 && len(aborted) > 0 || t.diskLacksAborted(g) {
-		if err := t.rewriteAborted(g, before, aborted); err != nil {
+	if !slices.Equal(aborted, before) || r.in.Mode == InPlace && len(aborted) > 0 || r.dir.diskLacksAborted(g) {
+		if err := r.dir.rewriteAborted(g, before, aborted); err != nil {
 			return err
 		}
 	}
-	if err := t.renewCopy(g, aborted); err != nil {
+	if err := r.dir.renewCopy(g, aborted); err != nil {
 		return err
 	}
-	t.unloadAborted(g)
+	r.dir.unloadAborted(g)
 	return nil
 }
 
-// replayBatch applies one batch of a producer. v is only its header.
-func (t *Task) replayBatch(g *Segment, f vfs.File, v batch.View, at int64, aborted []index.AbortedTxn) ([]index.AbortedTxn, error) {
-	if t.log.Producers.Len() > manyProducers {
-		t.awaitMemory()
-	}
-	// The clock of the append is not in the log, and timestamps are the producer's: counting from now expires nobody early.
-	return applyBatch(t.log.Producers, f, v, producer.Position{Offset: v.BaseOffset(), Base: g.BaseOffset, At: at}, t.NowMs, aborted)
-}
-
-// applyBatch applies a batch of a producer, of which v is only the header, and adds the entry that it makes in the transaction
-// index.
-func applyBatch(states *producer.States, f vfs.File, v batch.View, at producer.Position, nowMs int64, aborted []index.AbortedTxn) ([]index.AbortedTxn, error) {
+// applyBatch applies a producer's batch, of which v is only the header. It adds an abort marker's
+// entry to the transaction index.
+func applyBatch(states *producer.States, f vfs.File, v batch.View, at producer.Position, nowMs int64,
+	aborted []index.AbortedTxn) ([]index.AbortedTxn, error) {
 	var m producer.Marker
 	if v.IsControl() {
 		b := make(batch.View, v.SizeBytes())
@@ -207,79 +230,51 @@ func hasAborted(aborted []index.AbortedTxn, a index.AbortedTxn) bool {
 	return n > 0 && aborted[n-1].LastOffset >= a.LastOffset && slices.Contains(aborted, a)
 }
 
-// keptAborted is the part of the transaction index that the replay does not make anew; before is what the file has now. Of a
-// damaged file nothing is believed: what a crash tore was written after the last sync, but a damage of another kind may stand
-// before it. The log tells what was in it.
-func (t *Task) keptAborted(g *Segment, from int64) (aborted, before []index.AbortedTxn, err error) {
-	files := t.readAborted(g)
-	if doubt := files.Doubt(); doubt == nil {
-		before = files.All
-	} else {
-		t.Logger.Warn("transaction index rebuilt from the log", "file", g.path(layout.TxnIndexSuffix), "reason", doubt)
-		before = []index.AbortedTxn{{ProducerID: -1}} // equal to nothing
-		if g.BaseOffset >= from {
-			return nil, before, nil
-		}
-		if aborted, err = AbortedBefore(t.FS, t.Dir, g.BaseOffset, g.SizeBytes, from); err == nil || files.Damage != nil {
-			return aborted, before, err
-		}
-		t.Logger.Warn("transaction index cannot be verified against the log; using it unchanged", "file", g.path(layout.TxnIndexSuffix), "error", err)
+// snapshotAt makes the snapshot at the end of a sealed segment if it is missing. The next recovery
+// may have to begin there, because retention may delete what lies before.
+func (r *replayer) snapshotAt(g *Segment, offset int64) {
+	if _, there := slices.BinarySearch(r.dir.plan.Snapshots, offset); there {
+		return
 	}
-	for _, a := range files.All {
-		if a.LastOffset < from {
-			aborted = append(aborted, a)
+	l := r.log
+	l.Producers.SnapshotOffset = offset
+	for i := range l.Seals {
+		if l.Seals[i].Segment == g {
+			l.Seals[i].Snapshot, l.Seals[i].SnapshotOffset = r.sealSnapshot(offset), offset
+			return
 		}
 	}
-	return aborted, before, nil
+	l.Seals = append(l.Seals, Seal{g, r.sealSnapshot(offset), offset})
 }
 
-// rewriteAborted replaces the file. On a full disk it keeps of it what is right, and the log serves what is in memory: the
-// rest is written before a snapshot, or a recovery point, lets the next recovery begin behind it.
-func (t *Task) rewriteAborted(g *Segment, before, aborted []index.AbortedTxn) error {
-	name := g.path(layout.TxnIndexSuffix)
-	err := vfs.WriteFileAtomic(t.FS, name, t.Dir, index.EncodeAbortedAll(aborted))
-	if err == nil {
-		g.HasTxnIndex = true
-		return nil
+// sealSnapshot encodes the snapshot at the end of a sealed segment. Any number of them can be
+// missing, and all stay in memory until the recovery is over. The next one begins at the newest,
+// so the others can do with the open transactions.
+func (r *replayer) sealSnapshot(offset int64) []byte {
+	if r.dir.stats.SnapshotBytes > sealSnapshotsBytes && offset != r.log.Active().BaseOffset {
+		return r.log.Producers.EncodeOpen()
 	}
-	if !vfs.IsFull(err) || g.Linked {
-		return err
-	}
-	right := 0
-	for right < len(before) && right < len(aborted) && before[right] == aborted[right] {
-		right++
-	}
-	g.TxnMissing = len(aborted) - right
-	t.Logger.Warn("transaction index not written; retrying later", "file", name, "missing", g.TxnMissing, "error", err)
-	if !g.HasTxnIndex {
-		return nil
-	}
-	f, err := t.FS.OpenFile(name, 0)
-	if err != nil {
-		return err
-	}
-	if err = f.Truncate(int64(right) * index.AbortedEntryBytes); err == nil {
-		err = f.Datasync()
-	}
-	return errors.Join(err, f.Close())
+	snapshot := r.log.Producers.Encode()
+	r.dir.stats.SnapshotBytes += len(snapshot)
+	return snapshot
 }
 
-// locateTransactions finds out where the open transactions of a snapshot begin in the files; the last stable offset needs
-// the position.
-func (t *Task) locateTransactions() error {
-	all := t.log.Segments
-	return t.log.Producers.Locate(func(offset int64) (producer.Position, error) {
-		if first := all[0].BaseOffset; max(offset, t.log.LogStart) < first { // it began in a remote segment
-			return producer.Position{Offset: max(offset, t.log.LogStart), Base: first}, nil
+// locateTransactions finds the positions at which the open transactions of a snapshot begin. The
+// last stable offset needs them.
+func (r *replayer) locateTransactions() error {
+	all := r.log.Segments
+	return r.log.Producers.Locate(func(offset int64) (producer.Position, error) {
+		if first := all[0].BaseOffset; max(offset, r.log.LogStart) < first { // it began in a remote segment
+			return producer.Position{Offset: max(offset, r.log.LogStart), Base: first}, nil
 		}
 		offset = max(offset, all[0].BaseOffset)
 		g := all[max(sort.Search(len(all), func(i int) bool { return all[i].BaseOffset > offset })-1, 0)]
 		none := producer.Position{Offset: offset, Base: g.BaseOffset, At: g.SizeBytes}
-		f, err := t.open(g)
+		f, err := r.dir.open(g)
 		if err != nil {
 			return none, err
 		}
-		at, err := t.positionBefore(g, offset)
+		at, err := r.log.positionBefore(g, offset)
 		if err != nil {
 			return none, err
 		}

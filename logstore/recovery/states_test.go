@@ -110,6 +110,7 @@ func consume(t *testing.T, p *logstore.Partition) (read string) {
 		err = slice.CopyTo(v)
 		slice.Release()
 		testutil.Must(t, err)
+		testutil.Must(t, v.Validate())
 		if next = v.LastOffset() + 1; v.RecordCount() > 0 {
 			read += fmt.Sprint(v.BaseOffset(), " ")
 			expect(t, "a batch", string(v), string(batchAt(t, v.BaseOffset())))
@@ -118,19 +119,25 @@ func consume(t *testing.T, p *logstore.Partition) (read string) {
 	return fmt.Sprint(read, "to ", p.LogEndOffset())
 }
 
-// start opens a log directory as a broker does, reads the partition and stops.
-func start(t *testing.T, dir string, checks ...func(*testing.T, *logstore.Store)) (read string, lost bool) {
+// serve opens a log directory as a broker does, runs the checks and stops. It returns what was logged.
+func serve(t *testing.T, dir string, checks ...func(*testing.T, *logstore.Store)) string {
 	var log bytes.Buffer
 	s, err := logstore.Open(t.Context(), options(dir, &log))
 	testutil.Must(t, err)
-	p, err := s.Ensure("t", topicID, 0, config())
+	_, err = s.Ensure("t", topicID, 0, config())
 	testutil.Must(t, err)
-	read = consume(t, p)
 	for _, check := range checks {
 		check(t, s)
 	}
 	testutil.Must(t, s.Close(t.Context()))
-	return read, strings.Contains(log.String(), "are missing")
+	return log.String()
+}
+
+// start is serve that first reads the partition.
+func start(t *testing.T, dir string, checks ...func(*testing.T, *logstore.Store)) (read string, lost bool) {
+	readAll := func(t *testing.T, s *logstore.Store) { read = consume(t, s.Get("t", 0)) }
+	log := serve(t, dir, slices.Insert(checks, 0, readAll)...)
+	return read, strings.Contains(log, "are missing")
 }
 
 // expectSettled checks a directory that has nothing left to report.

@@ -9,7 +9,8 @@ import (
 	"kaas/logstore/layout"
 )
 
-// RenameSegment renames a segment's files from one suffix to another, the log last: it is what counts.
+// RenameSegment renames a segment's files from one suffix to another. The log goes last, because
+// its name decides what the segment is.
 func RenameSegment(fsys vfs.FS, dir string, baseOffset int64, from, to string) error {
 	for _, s := range layout.SegmentSuffixes {
 		name := layout.SegmentFile(dir, baseOffset, s)
@@ -24,79 +25,80 @@ func RenameSegment(fsys vfs.FS, dir string, baseOffset int64, from, to string) e
 func RemoveSegment(fsys vfs.FS, dir string, baseOffset int64, suffix string) error {
 	var errs []error
 	for _, s := range layout.SegmentSuffixes {
-		if err := fsys.Remove(layout.SegmentFile(dir, baseOffset, s) + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, err)
-		}
+		errs = append(errs, removeIfExists(fsys, layout.SegmentFile(dir, baseOffset, s)+suffix))
 	}
 	return errors.Join(errs...)
 }
 
-// FinishSwaps completes the compactions that were interrupted in a partition's directory, and sets stray
-// swap files aside. It renames and removes files, and writes none.
+// FinishSwaps completes the compactions that were interrupted in a partition's directory, and sets
+// stray swap files aside. It renames and removes files, and writes none.
 func FinishSwaps(fsys vfs.FS, logger *slog.Logger, dir string) error {
 	plan, err := ReadPlan(fsys, dir, Known{})
-	if err == nil {
-		_, err = (&Task{FS: fsys, Logger: logger, Dir: dir}).finishSwaps(plan)
+	if err != nil {
+		return err
 	}
+	d := directory{fs: fsys, logger: logger, path: dir, plan: plan}
+	_, err = d.finishSwaps()
 	return err
 }
 
 // finishSwaps carries out the verdicts on the swap files. Each step can be done again.
-func (t *Task) finishSwaps(plan *Plan) (changed bool, err error) {
-	if len(plan.Swaps)+len(plan.UnusedSwapFiles) == 0 {
+func (d *directory) finishSwaps() (changed bool, err error) {
+	if len(d.plan.Swaps)+len(d.plan.UnusedSwapFiles) == 0 {
 		return false, nil
 	}
-	for _, s := range plan.Swaps {
+	for _, s := range d.plan.Swaps {
 		if s.Stray != nil && err == nil {
-			err = t.setSwapAside(s)
+			err = d.setSwapAside(s)
 		}
 	}
-	for _, name := range plan.UnusedSwapFiles {
+	for _, name := range d.plan.UnusedSwapFiles {
 		if err == nil {
-			err = t.FS.Remove(name)
+			err = d.fs.Remove(name)
 		}
 	}
-	for _, s := range plan.Swaps {
+	for _, s := range d.plan.Swaps {
 		if s.Stray == nil && err == nil {
-			err = t.finishSwap(s, plan.Has(s.Base, layout.LengthSuffix))
+			err = d.finishSwap(s, d.plan.Has(s.Base, layout.LengthSuffix))
 		}
 	}
 	if err != nil {
 		return false, err
 	}
-	return true, t.FS.SyncDir(t.Dir)
+	return true, d.fs.SyncDir(d.path)
 }
 
-func (t *Task) setSwapAside(s Swap) error {
-	sc, err := OpenScanner(t.FS, s.File)
+func (d *directory) setSwapAside(s Swap) error {
+	sc, err := OpenScanner(d.fs, s.File)
 	if err != nil {
 		return err
 	}
 	sum, err := checksum(sc.File, 0, sc.Size)
-	name := layout.StraySwapFile(t.Dir, s.Base, sum)
+	name := layout.StraySwapFile(d.path, s.Base, sum)
 	if err = errors.Join(err, sc.File.Close()); err == nil {
-		err = t.FS.Rename(s.File, name)
+		err = d.fs.Rename(s.File, name)
 	}
 	if err == nil {
-		t.SetAsideBytes += sc.Size
-		t.Logger.Error("stray swap file set aside: it replaces no segment and is not served", "file", s.File, "setAside", name, "reason", s.Stray)
+		d.stats.SetAsideBytes += sc.Size
+		d.logger.Error("stray swap file set aside: it replaces no segment and is not served",
+			"file", s.File, "setAside", name, "reason", s.Stray)
 	}
 	return err
 }
 
-// finishSwap puts <base>.log.swap into the place of the segments that it covers. While <base>.log is there its side files
-// are the old ones, because they were moved aside before it; afterwards they are new.
-func (t *Task) finishSwap(s Swap, hasLength bool) error {
+// finishSwap puts <base>.log.swap in the place of the segments that it covers. While <base>.log
+// exists, the files beside it are the old ones. Afterwards they are the new ones.
+func (d *directory) finishSwap(s Swap, hasLength bool) error {
 	for _, old := range s.Old {
-		if err := RemoveSegment(t.FS, t.Dir, old, ""); err != nil {
+		if err := RemoveSegment(d.fs, d.path, old, ""); err != nil {
 			return err
 		}
 	}
 	if hasLength { // it is the old file's
-		if err := RemoveLength(t.FS, t.Dir, s.Base); err != nil {
+		if err := RemoveLength(d.fs, d.path, s.Base); err != nil {
 			return err
 		}
 	}
-	t.Logger.Info("finished an interrupted compaction", "file", s.File, "replaced", len(s.Old), "endOffset", s.End)
-	return RenameSegment(t.FS, t.Dir, s.Base, layout.SwapSuffix, "")
+	d.logger.Info("finished an interrupted compaction", "file", s.File, "replaced", len(s.Old), "endOffset", s.End)
+	return RenameSegment(d.fs, d.path, s.Base, layout.SwapSuffix, "")
 }

@@ -21,8 +21,8 @@ func (d *Dir) StateOfStray(key checkpoint.Key, dir string) (*State, error) {
 	}
 	st := &State{RecoveryPoints: map[checkpoint.Key][]int64{key: {d.provePoint(plan)}}}
 	// After a full disk, the numbers are those of an earlier time.
-	if all := plan.Segments; plan.Stop != nil && len(all) > 0 && plan.Stop[1] == all[len(all)-1].Base {
-		st.Ends = map[checkpoint.Key][]int64{key: plan.Stop}
+	if all := plan.Segments; plan.HandoverStop != nil && len(all) > 0 && plan.HandoverStop[1] == all[len(all)-1].Base {
+		st.Ends = map[checkpoint.Key][]int64{key: plan.HandoverStop}
 	}
 	return st, nil
 }

@@ -10,7 +10,6 @@ import (
 
 	"kaas/internal/base/vfs"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/index"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
@@ -200,35 +199,32 @@ func (d *Dir) ReadState() (st State, err error) {
 	return st, nil
 }
 
-// Tell puts into a recovery what is known of its partition.
-func (st *State) Tell(key checkpoint.Key, t *recovery.Task) {
+// Known returns what is recorded under the name of a partition.
+func (st *State) Known(key checkpoint.Key, usedByKafka bool) recovery.Known {
+	l, listed := st.Listed[key]
+	k := recovery.Known{
+		Key:          key,
+		TopicID:      l.TopicID,
+		CleanedTo:    -1,
+		Acknowledged: l.EndOffset,
+		ListedStart:  l.LogStart,
+		// Kafka leaves a log start out of its checkpoint when it is the base offset of the first segment.
+		StartKnown:  l.TopicID != [16]byte{} || listed && st.LogStarts != nil && !usedByKafka,
+		Stop:        recovery.ParseStopMark(st.Ends[key]),
+		UsedByKafka: usedByKafka,
+	}
 	set := func(into *int64, v []int64) {
 		if v != nil {
 			*into = v[0]
 		}
 	}
-	set(&t.Point, st.RecoveryPoints[key])
-	set(&t.LogStart, st.LogStarts[key])
-	set(&t.CleanedTo, st.CleanedTo[key])
-	l, listed := st.Listed[key]
-	t.TopicID, t.Acknowledged, t.ListedStart = l.TopicID, l.EndOffset, l.LogStart
+	set(&k.Point, st.RecoveryPoints[key])
+	set(&k.LogStart, st.LogStarts[key])
+	set(&k.CleanedTo, st.CleanedTo[key])
 	if st.Journal != nil && st.Journal.Has(key.Topic, key.Partition) {
-		t.Journal = st.Journal
+		k.Journal = st.Journal
 	}
-	// Kafka leaves a log start out of its checkpoint when it is the base offset of the first segment.
-	t.StartKnown = l.TopicID != [16]byte{} || listed && st.LogStarts != nil && !t.UsedByKafka
-	e := st.Ends[key]
-	if e == nil {
-		return
-	}
-	t.Stop = &recovery.StopMark{EndOffset: e[0], ActiveBase: e[1], ActiveSize: e[2], ProducersKnown: e[3] != 0}
-	if len(e) < EndNumbers {
-		return
-	}
-	t.Stop.Epoch = &e[8]
-	if e[4] >= 0 {
-		t.Stop.Sums = &index.Sums{Offsets: index.Sum{Bytes: e[4], CRC: uint32(e[5])}, Times: index.Sum{Bytes: e[6], CRC: uint32(e[7])}}
-	}
+	return k
 }
 
 // Partition is a partition's directory.

@@ -204,9 +204,7 @@ func (l *partitionLog) planWithPresentStart(states map[string]volume.State) *rec
 		state = volume.ReadCheckpoints(l.fs(), slog.New(slog.DiscardHandler), dir) // the scanner has logged any damage
 		states[dir] = state
 	}
-	t := recovery.Task{UsedByKafka: plan.UsedByKafka}
-	state.Tell(plan.Key, &t)
-	now := t.Known(plan.Key, l.topicID)
+	now := state.Known(plan.Key, plan.UsedByKafka).For(l.topicID)
 	plan.StartKnown, plan.ListedStart = now.StartKnown, max(plan.ListedStart, now.ListedStart, now.LogStart)
 	return &plan
 }

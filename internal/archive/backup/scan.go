@@ -107,34 +107,30 @@ func (d *scannedDir) read(logger *slog.Logger, entries []vfs.Entry) error {
 		before[p.name] = p.topicID
 	}
 	usedByKafka := slices.ContainsFunc(entries, func(e vfs.Entry) bool { return e.Name == layout.HighWatermarkName })
-	type found struct {
-		place
-		key  checkpoint.Key
-		task recovery.Task
-	}
-	var all []*found
+	var all []*place
 	for _, e := range entries {
 		stem, stray := layout.ParseStrayDir(e.Name)
 		topic, index, ok := layout.ParsePartitionDir(cmp.Or(stem, e.Name))
 		if !ok || !e.Dir || topic == "__cluster_metadata" {
 			continue
 		}
-		f := &found{d.blank, checkpoint.Key{Topic: topic, Partition: index}, recovery.Task{CleanedTo: -1, UsedByKafka: usedByKafka}}
+		f, key := new(d.blank), checkpoint.Key{Topic: topic, Partition: index}
+		f.checkpoints = recovery.Known{Key: key, CleanedTo: -1, UsedByKafka: usedByKafka}
 		f.path, f.name, f.index = filepath.Join(d.path, e.Name), e.Name, index
 		if !stray {
-			state.Tell(f.key, &f.task)
-			delete(state.Listed, f.key)
+			f.checkpoints = state.Known(key, usedByKafka)
+			delete(state.Listed, key)
 		}
-		if stray || before[e.Name] == f.task.TopicID {
+		if stray || before[e.Name] == f.checkpoints.TopicID {
 			f.topicID = before[e.Name]
 		}
 		all = append(all, f)
 	}
-	panicked := each(all, backupCopiers, func(f *found) error { // an error stays with its partition
+	panicked := each(all, backupCopiers, func(f *place) error { // an error stays with its partition
 		if f.topicID == (meta.UUID{}) {
-			f.readTopicID(f.task.TopicID)
+			f.readTopicID(f.checkpoints.TopicID)
 		}
-		f.checkpoints = f.task.Known(f.key, f.topicID)
+		f.checkpoints = f.checkpoints.For(f.topicID)
 		return nil
 	})
 	if panicked != nil {
@@ -142,7 +138,7 @@ func (d *scannedDir) read(logger *slog.Logger, entries []vfs.Entry) error {
 	}
 	places := make([]place, len(all))
 	for i, f := range all {
-		places[i] = f.place
+		places[i] = *f
 	}
 	if err := d.addJournal(entries, places); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"kaas/internal/storage/reopen"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 	"kaas/logstore/volume"
 )
@@ -139,16 +140,13 @@ func (v *move) leaveJournal() error {
 // adopt recovers the copy, all of which is synced, and serves the log from it.
 func (v *move) adopt(x locallog.Exclusive, path string) error {
 	l, end := v.log, v.log.LogEndOffset()
-	t := v.to.Task(l, path)
-	t.Point, t.Durable = end, end
-	t.LogStart = l.LogStartOffset()
-	t.CleanedTo = l.Progress.CleanedTo.Load()
-	state, _, err := v.to.Recover(l, t)
+	known := recovery.Known{Point: end, LogStart: l.LogStartOffset(), CleanedTo: l.Progress.CleanedTo.Load()}
+	state, err := v.to.Recover(l, path, known, recovery.Served{Durable: end})
 	if err != nil {
 		return err
 	}
-	if state.End != end {
-		err = fmt.Errorf("the copy ends at offset %d, the log at %d", state.End, end)
+	if state.Found.EndOffset != end {
+		err = fmt.Errorf("the copy ends at offset %d, the log at %d", state.Found.EndOffset, end)
 	} else {
 		err = l.Env.FS.SyncDir(v.to.Dir.Path)
 	}

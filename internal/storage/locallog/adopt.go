@@ -9,7 +9,6 @@ import (
 
 	"kaas/internal/base/pace"
 	"kaas/internal/storage/remote"
-	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
@@ -23,30 +22,40 @@ const (
 	closePause    = 2 * time.Millisecond
 )
 
-// State is all that a recovery finds in a partition's directory. Nobody else uses its segments.
+// State is the result of a recovery, with segments that can serve it. Nobody else uses them.
 type State struct {
-	Dir  *LogDir
-	Path string
-
+	Dir      *LogDir
+	Found    *recovery.Result
 	Segments []*segment.Segment // not empty
-	Seals    []Seal
-	Remote   *remote.List
-	Mirror   *checkpoint.Mirror
-	Gaps     recovery.Gaps
-
-	Producers *producer.States
-	Epochs    checkpoint.Epochs
 	// ExactCopy says that the files have the same bytes as those of the log that adopts them. It
 	// then keeps its own producers and epochs, of which it knows more than the files say.
 	ExactCopy bool
 
-	Start, End  int64
-	Synced      int64 // the records from here to End are only in the commit journal and in memory
-	DirUnsynced bool  // the name of a file is not durable yet
+	seals []Seal
+}
 
-	// These become the log's Progress.
-	RecoveryPoint, RecordedStart, CleanedTo int64
-	UnrecordedLoss                          *checkpoint.LostRange
+// Load makes the segments for what a recovery has found in dir. The log is unchanged until Adopt.
+func (l *Log) Load(dir *LogDir, found *recovery.Result, mode recovery.Mode) (*State, error) {
+	s := &State{Dir: dir, Found: found}
+	segments := map[*recovery.Segment]*segment.Segment{}
+	for _, f := range found.Segments {
+		segments[f] = segment.Recovered(l.Env.Segments, found.Dir, f, mode == recovery.InPlace)
+		s.Segments = append(s.Segments, segments[f])
+	}
+	for _, f := range found.Seals {
+		seal := Seal{Segment: segments[f.Segment], End: f.SnapshotOffset}
+		if f.Snapshot != nil {
+			seal.Snapshot = producer.Encoded(f.Snapshot)
+		}
+		s.seals = append(s.seals, seal)
+	}
+	if rest := found.Unwritten; rest != nil {
+		if err := segments[found.Active()].RestoreBuffer(dir.Commits.Tails, TailOwner{Log: l}, rest); err != nil {
+			return nil, err
+		}
+		l.Env.Logger.Debug("records are served from memory", "dir", found.Dir, "reason", rest)
+	}
+	return s, nil
 }
 
 // Discard closes the segments of a state that no log will adopt.
@@ -104,7 +113,7 @@ func (x Exclusive) Adopt(s *State) error {
 	for _, g := range old {
 		g.Release()
 	}
-	if len(s.Seals) > 0 {
+	if len(s.seals) > 0 {
 		l.Env.Janitor.Sealed(l)
 	}
 	return nil
@@ -114,35 +123,42 @@ func (x Exclusive) Adopt(s *State) error {
 //
 // +checklocks:l.mu
 func (l *Log) install(s *State) (old []*segment.Segment) {
-	l.place.Store(&place{s.Dir, s.Path})
-	l.remote.Store(s.Remote)
-	l.seals = s.Seals
+	found := s.Found
+	l.place.Store(&place{s.Dir, found.Dir})
+	l.remote.Store(remote.NewList(found.Remote, found.RemoteLost))
+	l.seals = s.seals
 	l.txnMissing = slices.ContainsFunc(s.Segments, lacksAborted)
 	old = l.segments.reset(s.Segments)
-	l.start.Store(s.Start)
+	l.start.Store(found.LogStart)
 
 	if !s.ExactCopy {
-		l.setProducers(s.Producers)
-		l.epochs = s.Epochs
+		l.setProducers(found.Producers)
+		l.epochs = found.Epochs
 	}
 	l.markers = nil
 	l.epochNoted = 0
 	l.leaderEpoch.Store(max(l.leaderEpoch.Load(), l.epochs.Latest()))
 
 	active := l.segments.active.Load()
-	end := mark.Position{Offset: s.End, Base: active.BaseOffset, At: active.SizeBytes.Load()}
-	l.end.Reset(end, s.Synced, s.DirUnsynced)
+	end := mark.Position{Offset: found.EndOffset, Base: active.BaseOffset, At: active.SizeBytes.Load()}
+	synced := found.EndOffset
+	if found.Unwritten != nil { // the rest is only in the commit journal and in memory
+		synced = found.Unwritten.FirstOffset()
+	}
+	l.end.Reset(end, synced, found.DirUnsynced)
 	l.commits.Join(s.Dir.Commits)
-	l.setMirror(s.Mirror)
-	l.setGaps(s.Gaps)
+	l.setMirror(found.Mirror.ForLogEnd(found.EndOffset))
+	l.setGaps(found.Gaps)
 	l.epochsCopy.Store(l.epochs.Clone())
 
-	l.Progress.RecoveryPoint.Store(s.RecoveryPoint)
-	l.Progress.RecordedStart.Store(s.RecordedStart)
-	l.Progress.CleanedTo.Store(s.CleanedTo)
-	l.Progress.UnrecordedLoss.CompareAndSwap(nil, s.UnrecordedLoss)
+	l.Progress.RecoveryPoint.Store(found.RecoveryPoint)
+	l.Progress.RecordedStart.Store(found.RecordedStart)
+	l.Progress.CleanedTo.Store(found.CleanedTo)
+	if found.UnrecordedLoss.To > 0 {
+		l.Progress.UnrecordedLoss.CompareAndSwap(nil, new(found.UnrecordedLoss))
+	}
 	if len(old) == 0 { // a later recovery is told the start in memory, which may not be durable
-		l.Progress.DurableStart.Store(s.Start)
+		l.Progress.DurableStart.Store(found.LogStart)
 	}
 	return old
 }

@@ -35,11 +35,9 @@ func (o *Opener) Create(l *locallog.Log) error {
 		return errors.Join(err, fsys.RemoveAll(l.Path())) // nothing was served from it
 	}
 	return adopt(l, &locallog.State{
-		Dir:       o.Dir,
-		Path:      l.Path(),
-		Segments:  []*segment.Segment{first},
-		Producers: producer.New(),
-		CleanedTo: -1,
+		Dir:      o.Dir,
+		Found:    &recovery.Result{Dir: l.Path(), Producers: producer.New(), CleanedTo: -1},
+		Segments: []*segment.Segment{first},
 	})
 }
 
@@ -87,16 +85,15 @@ func (o *Opener) openEmpty(l *locallog.Log, was volume.Listed) error {
 			return err
 		}
 	}
-	t := o.Task(l, dir)
-	t.LogStart = was.EndOffset
+	known := recovery.Known{LogStart: was.EndOffset, CleanedTo: -1}
 	if l.Config().RemoteStorage { // a later start would delete its records from the bucket
 		if err := remotelog.Guard(fsys, dir); err != nil {
 			return err
 		}
-		t.LogStart = was.LogStart
+		known.LogStart = was.LogStart
 	}
 	// From 0, because the notes of earlier losses have gone with the directory.
-	if err := checkpoint.NoteLost(fsys, dir, 0, t.LogStart); err != nil {
+	if err := checkpoint.NoteLost(fsys, dir, 0, known.LogStart); err != nil {
 		return err
 	}
 	if err := recovery.NoteGap(fsys, dir, l.Topic); err != nil {
@@ -112,5 +109,6 @@ func (o *Opener) openEmpty(l *locallog.Log, was volume.Listed) error {
 	if err := o.Dir.Sync(); err != nil {
 		return err
 	}
-	return o.Open(l, t)
+	_, _, err := o.Open(l, recovery.AtStart, known)
+	return err
 }

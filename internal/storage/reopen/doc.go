@@ -1,7 +1,7 @@
 // Package reopen turns a partition's directory into the state of a log. Package recovery reads and
 // repairs the files, and this package tells it what is known beforehand.
 //
-// Every way of opening a log ends with one locallog.State, which the log adopts in one step:
+// Every way of opening a log ends with one recovery.Result, which the log adopts in one step:
 //
 //   - [Opener.Create] makes the directory of a new partition.
 //   - [Opener.Open] recovers one at a start, or when it arrives from the trash or another broker.

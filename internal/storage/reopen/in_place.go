@@ -9,6 +9,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
 
@@ -38,21 +39,24 @@ func InPlace(l *locallog.Log, openerOf func(*locallog.LogDir) *Opener) error {
 		return err
 	}
 
-	t := o.Task(l, l.Path())
-	t.TopicID = l.TopicID
-	t.Point = l.Reader().TrustedEnd()
-	t.LogStart, t.StartKnown = l.LogStartOffset(), true
-	t.CleanedTo = l.Progress.CleanedTo.Load()
-	t.Durable = l.DurableOffset()
-	t.Acknowledged = l.HighWatermark()
-	t.Relaxed = l.Config().FlushMessages > 1
-	t.KeepDurable = !wasTruncated(l)
-	t.Unwritten = rest
-	state, topicID, err := o.Recover(l, t)
+	known := recovery.Known{
+		TopicID:      l.TopicID,
+		Point:        l.Reader().TrustedEnd(),
+		LogStart:     l.LogStartOffset(),
+		StartKnown:   true,
+		CleanedTo:    l.Progress.CleanedTo.Load(),
+		Acknowledged: l.HighWatermark(),
+	}
+	state, err := o.Recover(l, l.Path(), known, recovery.Served{
+		Durable:     l.DurableOffset(),
+		Relaxed:     l.Config().FlushMessages > 1,
+		KeepDurable: !wasTruncated(l),
+		Unwritten:   rest,
+	})
 	if err != nil {
 		return err
 	}
-	if topicID != l.TopicID {
+	if topicID := state.Found.TopicID; topicID != l.TopicID {
 		state.Discard()
 		return fmt.Errorf("%s belongs to topic id %s now, it was %s",
 			l.Path(), checkpoint.UUIDString(topicID), checkpoint.UUIDString(l.TopicID))
@@ -132,7 +136,7 @@ func (o *Opener) checkReplay(l *locallog.Log, contents *journal.Contents, synced
 	case complete && contents.Stale() == 0:
 		return nil
 	case complete && wasTruncated(l): // what preceded the entries is gone for good
-		return o.Task(l, l.Path()).SetJournaledAside(entries, synced, durable)
+		return recovery.SetJournaledAside(o.Env.FS, o.Env.Logger, l.Path(), entries, synced, durable)
 	}
 	return fmt.Errorf("the commit journal of %s has not restored all acknowledged offsets from %d to %d; "+
 		"check the volume, or restart the broker to continue without them", o.Dir.Path, synced, durable-1)

@@ -9,11 +9,8 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/locallog"
-	"kaas/internal/storage/remote"
 	"kaas/internal/storage/scrub"
-	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
-	"kaas/logstore/segment"
 )
 
 const (
@@ -65,12 +62,12 @@ func (o *Opener) Reserve(ctx context.Context) (release func(), err error) {
 	}
 }
 
-// admit waits until t may run.
-func (o *Opener) admit(t *recovery.Task) (done func()) {
+// admit waits until the recovery may run, and limits its memory.
+func (o *Opener) admit(in *recovery.Input) (done func()) {
 	o.running <- struct{}{}
 	large := false
-	t.MaxProducers = o.Env.Memory.Producers.Capacity()
-	t.AwaitMemory = func() {
+	in.MaxProducers = o.Env.Memory.Producers.Capacity()
+	in.AwaitMemory = func() {
 		o.large <- struct{}{}
 		large = true
 	}
@@ -83,17 +80,16 @@ func (o *Opener) admit(t *recovery.Task) (done func()) {
 	}
 }
 
-// Task is the recovery of a directory for l, of which nothing is known yet.
-func (o *Opener) Task(l *locallog.Log, path string) *recovery.Task {
-	return &recovery.Task{
+func (o *Opener) input(l *locallog.Log, path string, mode recovery.Mode, known recovery.Known) recovery.Input {
+	known.UsedByKafka = o.Dir.UsedByKafka
+	return recovery.Input{
 		FS:                 o.Env.FS,
 		Logger:             o.Env.Logger,
 		Dir:                path,
+		Mode:               mode,
+		Known:              known,
 		NowMs:              o.Env.NowMs(),
 		IndexIntervalBytes: o.Env.Memory.IndexIntervalBytes(l.Config(), o.Env.Memory.ActiveBytes()),
-		Durable:            -1,
-		CleanedTo:          -1,
-		UsedByKafka:        o.Dir.UsedByKafka,
 		Lost: func(topicID [16]byte, from, to int64) error {
 			return o.NoteLost(l, topicID, from, to)
 		},
@@ -116,25 +112,31 @@ func (o *Opener) NoteLost(l *locallog.Log, topicID [16]byte, from, to int64) err
 
 // Open recovers the directory of a log that has no segments yet. The log gets the topic id that the
 // directory has.
-func (o *Opener) Open(l *locallog.Log, t *recovery.Task) error {
+func (o *Opener) Open(l *locallog.Log, mode recovery.Mode,
+	known recovery.Known) (*recovery.Result, recovery.Stats, error) {
 	defer contain.Fatal()
-	done := o.admit(t)
+	in := o.input(l, l.Path(), mode, known)
+	done := o.admit(&in)
 	defer done() // after the producers have joined the pool
-	state, topicID, err := o.run(l, t)
+	state, stats, err := o.run(l, in)
 	if err != nil {
-		return err
+		return nil, stats, err
 	}
-	l.TopicID = topicID
-	return adopt(l, state)
+	l.TopicID = state.Found.TopicID
+	return state.Found, stats, adopt(l, state)
 }
 
-// Recover runs t, and returns what it has found for l to adopt.
-func (o *Opener) Recover(l *locallog.Log,
-	t *recovery.Task) (state *locallog.State, topicID [16]byte, err error) {
+// Recover recovers the files at path of a log that this process has served. The caller checks the
+// state, and lets l adopt it.
+func (o *Opener) Recover(l *locallog.Log, path string, known recovery.Known,
+	served recovery.Served) (*locallog.State, error) {
 	defer contain.Fatal()
-	done := o.admit(t)
+	in := o.input(l, path, recovery.InPlace, known)
+	in.Served = served
+	done := o.admit(&in)
 	defer done()
-	return o.run(l, t)
+	state, _, err := o.run(l, in)
+	return state, err
 }
 
 func adopt(l *locallog.Log, state *locallog.State) error {
@@ -143,72 +145,29 @@ func adopt(l *locallog.Log, state *locallog.State) error {
 	return x.Adopt(state)
 }
 
-func (o *Opener) run(l *locallog.Log,
-	t *recovery.Task) (state *locallog.State, topicID [16]byte, err error) {
-	found, err := t.Run()
-	o.ScannedBytes.Add(t.ScannedBytes)
-	o.CutBytes.Add(t.CutBytes)
-	o.Dir.Losses.Gaps.Add(t.Gaps)
-	o.Dir.Losses.SetAsideBytes.Add(t.SetAsideBytes)
+func (o *Opener) run(l *locallog.Log, in recovery.Input) (*locallog.State, recovery.Stats, error) {
+	found, stats, err := recovery.Run(in)
+	o.ScannedBytes.Add(stats.ScannedBytes)
+	o.CutBytes.Add(stats.CutBytes)
+	o.Dir.Losses.Gaps.Add(stats.Losses)
+	o.Dir.Losses.SetAsideBytes.Add(stats.SetAsideBytes)
 	if err == nil {
 		err = o.Env.Fence.Confirm() // what the recovery has kept becomes visible
 	}
 	if err != nil {
-		return nil, topicID, err
+		return nil, stats, err
 	}
-	state = &locallog.State{
-		Dir:           o.Dir,
-		Path:          t.Dir,
-		Remote:        remote.NewList(found.Remote, found.RemoteLost),
-		Mirror:        found.Mirror.ForLogEnd(found.EndOffset),
-		Gaps:          found.Gaps,
-		Producers:     found.Producers,
-		Epochs:        found.Epochs,
-		Start:         found.LogStart,
-		End:           found.EndOffset,
-		Synced:        found.EndOffset,
-		DirUnsynced:   found.DirUnsynced,
-		RecoveryPoint: found.Point,
-		RecordedStart: found.StartNoted,
-		CleanedTo:     t.CleanedTo,
+	state, err := l.Load(o.Dir, found, in.Mode)
+	if err == nil && (found.HasDamageFile || len(found.Damaged) > 0) {
+		scrub.Restore(o.Env, in.Dir, state.Segments, found.Damaged)
 	}
-	if t.CleanedTo > found.EndOffset { // it is about another log of this name
-		state.CleanedTo = -1
-	}
-	if t.Unnoted.To > 0 {
-		state.UnrecordedLoss = new(t.Unnoted)
-	}
-	served := t.Durable >= 0 // this process has served the log, in place or before a move
-	segments := map[*recovery.Segment]*segment.Segment{}
-	for _, f := range found.Segments {
-		segments[f] = segment.Recovered(o.Env.Segments, t.Dir, f, served)
-		state.Segments = append(state.Segments, segments[f])
-	}
-	for _, s := range found.Seals {
-		seal := locallog.Seal{Segment: segments[s.Segment], End: s.SnapshotOffset}
-		if s.Snapshot != nil {
-			seal.Snapshot = producer.Encoded(s.Snapshot)
-		}
-		state.Seals = append(state.Seals, seal)
-	}
-	if rest := t.Unwritten; rest != nil { // the file has no space for what the journal has committed
-		err := segments[found.Active()].RestoreBuffer(o.Dir.Commits.Tails, locallog.TailOwner{Log: l}, rest)
-		if err != nil {
-			return nil, topicID, err
-		}
-		o.Env.Logger.Debug("records are served from memory", "dir", t.Dir, "reason", rest)
-		state.Synced = rest.FirstOffset()
-	}
-	if found.HasDamageFile || len(found.Damaged) > 0 {
-		scrub.Restore(o.Env, t.Dir, state.Segments, found.Damaged)
-	}
-	return state, found.TopicID, nil
+	return state, stats, err
 }
 
 // WriteLargeSnapshots follows Open at a start. The snapshots that the recoveries of all logs make
 // can exceed the memory before the janitor runs.
-func WriteLargeSnapshots(l *locallog.Log, t *recovery.Task) {
-	if t.SnapshotBytes <= keptSnapshotBytes+smallSnapshotBytes*len(l.Segments().All) {
+func WriteLargeSnapshots(l *locallog.Log, stats recovery.Stats) {
+	if stats.SnapshotBytes <= keptSnapshotBytes+smallSnapshotBytes*len(l.Segments().All) {
 		return
 	}
 	if err := checkpointer.WriteSeals(l); err != nil {

@@ -55,25 +55,26 @@ func (c *partitionCheck) file(base int64, suffix string) string {
 	return layout.SegmentFile(c.path, base, suffix)
 }
 
-// task returns a recovery of the partition as a start would make it, without the journal.
-func (p *partition) task() recovery.Task {
-	t := recovery.Task{Dir: p.path, Durable: -1, CleanedTo: -1, UsedByKafka: p.dir.usedByKafka}
+// known returns what a start would know of the partition, without the journal.
+func (p *partition) known() recovery.Known {
+	k := recovery.Known{Key: p.key, CleanedTo: -1, UsedByKafka: p.dir.usedByKafka}
 	if p.inPlace && recovery.Describes(p.dir.state.Listed[p.key].TopicID, p.topicID) {
-		p.dir.state.Tell(p.key, &t)
+		k = p.dir.state.Known(p.key, p.dir.usedByKafka)
 	}
-	t.Journal = nil
-	return t
+	k.Journal = nil
+	return k
 }
 
 func (c *partitionCheck) check() (err error) {
-	t := c.task()
-	if t.Acknowledged = max(t.Acknowledged, c.journaledEnd); c.inPlace {
-		t.Journal = c.dir.state.Journal
+	known := c.known().For(c.topicID)
+	known.Acknowledged = max(known.Acknowledged, c.journaledEnd)
+	if c.inPlace {
+		known.Journal = c.dir.state.Journal
 	}
-	if c.plan, err = recovery.ReadPlan(c.fs, c.path, t.Known(c.key, c.topicID)); err != nil {
+	if c.plan, err = recovery.ReadPlan(c.fs, c.path, known); err != nil {
 		return err
 	}
-	c.stop, c.endFloor = t.Stop, c.plan.EndFloor()
+	c.stop, c.endFloor = known.Stop, c.plan.EndFloor()
 	c.checkOtherFiles()
 	c.checkSmallFiles()
 	c.checkJournal(&c.findings, c.path, c.plan.Kept, c.plan.KeptErr, c.dir.inUse)

@@ -280,17 +280,16 @@ func (r *run) applyJournal(d *logDir, dir string, partitions []*partition, repor
 		}
 		c.Logger = slog.New(&lossHandler{slog.DiscardHandler, p.path, report})
 		if err = recovery.FinishSwaps(fsys, discard, p.path); err == nil {
-			_, err = c.Apply(p.key.Topic, p.key.Partition, p.topicID, p.task().Point, func(base int64) string { return layout.SegmentFile(p.path, base, layout.LogSuffix) })
+			_, err = c.Apply(p.key.Topic, p.key.Partition, p.topicID, p.known().Point, func(base int64) string { return layout.SegmentFile(p.path, base, layout.LogSuffix) })
 		}
 		own := c.Of(p.key.Topic, p.key.Partition, p.topicID)
-		t := recovery.Task{FS: fsys, Dir: p.path, Logger: c.Logger}
 		missing := p.missing
 		if err == nil && p.unchecked {
 			missing, err = p.withoutSegment(fsys, own)
 		}
 		for _, h := range missing { // the journal may have the only copy
 			if err == nil {
-				err = t.SetJournaledAside(own, h.from, min(h.to, own.EndOffset()))
+				err = recovery.SetJournaledAside(fsys, c.Logger, p.path, own, h.from, min(h.to, own.EndOffset()))
 			}
 		}
 		if err != nil {
@@ -305,8 +304,8 @@ func (r *run) applyJournal(d *logDir, dir string, partitions []*partition, repor
 // withoutSegment returns the offsets of the journal's entries whose segment has no file, although
 // it was not deleted.
 func (p *partition) withoutSegment(fsys vfs.FS, own journal.Partition) (holes []hole, err error) {
-	t := p.task()
-	runs, err := own.Runs(max(t.LogStart, t.ListedStart))
+	known := p.known()
+	runs, err := own.Runs(max(known.LogStart, known.ListedStart))
 	if err != nil {
 		return nil, err
 	}
@@ -384,10 +383,9 @@ func (r *run) checkAndFix(p *partition) (*partitionCheck, error) {
 
 func (c *partitionCheck) repair(fsys vfs.FS, report *Report) error {
 	logger := slog.New(&lossHandler{slog.DiscardHandler, c.path, report})
-	t := recovery.Task{FS: fsys, Dir: c.path, Logger: logger}
 	for _, g := range c.segments {
 		for _, h := range g.holes {
-			if err := t.StopCopy(h.from, h.to); err != nil {
+			if err := recovery.StopCopy(fsys, logger, c.path, h.from, h.to); err != nil {
 				return err
 			}
 			if err := checkpoint.NoteLost(fsys, c.path, h.from, h.to); err != nil {

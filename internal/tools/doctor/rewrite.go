@@ -120,14 +120,20 @@ func (h *hole) placeholder(leaderEpoch int32) (log []byte) {
 // recover runs the log store's recovery, which fills the gaps between segments and rebuilds derived
 // files, and writes what it leaves to the broker.
 func (c *partitionCheck) recover(fsys vfs.FS, report *Report) error {
-	t := c.task()
-	t.FS, t.NowMs, t.Stop = fsys, time.Now().UnixMilli(), nil
-	t.Logger = slog.New(&lossHandler{slog.DiscardHandler, c.path, report})
-	t.IndexIntervalBytes, t.Acknowledged = int64(logconfig.Default().IndexIntervalBytes), c.plan.Acknowledged
-	t.Lost = func(_ [16]byte, from, to int64) error { return c.noteLost(from, to) }
-	log, err := t.Run()
+	known := c.known()
+	known.Stop, known.Acknowledged = nil, c.plan.Acknowledged
+	log, _, err := recovery.Run(recovery.Input{
+		FS:                 fsys,
+		Logger:             slog.New(&lossHandler{slog.DiscardHandler, c.path, report}),
+		Dir:                c.path,
+		Mode:               recovery.AtStart,
+		Known:              known,
+		NowMs:              time.Now().UnixMilli(),
+		IndexIntervalBytes: int64(logconfig.Default().IndexIntervalBytes),
+		Lost:               func(_ [16]byte, from, to int64) error { return c.noteLost(from, to) },
+	})
 	if err == nil {
-		err = checkpoint.NoteLost(fsys, c.path, t.Unnoted.From, t.Unnoted.To)
+		err = checkpoint.NoteLost(fsys, c.path, log.UnrecordedLoss.From, log.UnrecordedLoss.To)
 	}
 	if err != nil {
 		return err
@@ -159,7 +165,7 @@ func (c *partitionCheck) recover(fsys vfs.FS, report *Report) error {
 			files(c.file(seal.SnapshotOffset, layout.SnapshotSuffix), seal.Snapshot)
 		}
 	}
-	if err == nil && t.StartKnown && log.LogStart > max(t.LogStart, t.ListedStart) {
+	if err == nil && log.StartRaised {
 		err = c.writeLogStart(fsys, log.LogStart) // so that missing first segments are reported once
 	}
 	return err

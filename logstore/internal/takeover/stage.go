@@ -212,10 +212,10 @@ func (st *staging) link(o original) error {
 
 // inspect makes the plan of the links, after it has finished the compactions among them.
 func (st *staging) inspect(o original) (err error) {
-	t := recovery.Task{CleanedTo: -1}
+	known := recovery.Known{Key: st.Key, CleanedTo: -1}
 	if o.inPlace {
-		st.state.Tell(st.Key, &t)
-		t.Journal = st.state.Journal // its missing blocks matter also if it has no entry of this partition
+		known = st.state.Known(st.Key, false)
+		known.Journal = st.state.Journal // its missing blocks matter also if it has no entry of this partition
 	}
 	entries := slices.DeleteFunc(slices.Clone(o.entries), func(e vfs.Entry) bool { return !st.names[e.Name] })
 	if slices.ContainsFunc(entries, func(e vfs.Entry) bool { kind, _, _ := recovery.KindOf(e); return kind == recovery.KindSwapFile }) {
@@ -230,7 +230,7 @@ func (st *staging) inspect(o original) (err error) {
 			st.names[e.Name] = true
 		}
 	}
-	if st.plan, err = recovery.Inspect(st.fs, st.path, entries, t.Known(st.Key, st.TopicID)); err != nil {
+	if st.plan, err = recovery.Inspect(st.fs, st.path, entries, known.For(st.TopicID)); err != nil {
 		return err
 	}
 	for _, g := range st.plan.Segments {

@@ -1,13 +1,14 @@
-package logstore
+package recovery_test
 
 import (
-	"bytes"
 	"errors"
+	"slices"
 	"testing"
 
 	"kaas/codec/batch"
 	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )
@@ -16,10 +17,10 @@ import (
 func TestImpossibleOffsetAfterTheRecoveryPoint(t *testing.T) {
 	t.Parallel()
 	for offset, opens := range map[int64]bool{-5: true, 0: true, 1: false} {
-		files := memoryVolume(t)
-		torn := batch.View(bytes.Clone(records("c")))
+		files := vfs.NewMem()
+		torn := batch.View(batchAt(t, 2))
 		torn.SetBaseOffset(offset)
-		log := append(bytes.Clone(records("a", "b")), torn...)
+		log := slices.Concat(batchAt(t, 0), batchAt(t, 1), torn)
 		name := layout.SegmentFile("/data/t-0", 0, layout.LogSuffix)
 		testutil.Must(t, files.MkdirAll("/data/t-0"))
 		testutil.Must(t, vfs.WriteFileAtomic(files, name, "/data/t-0", log))
@@ -27,9 +28,9 @@ func TestImpossibleOffsetAfterTheRecoveryPoint(t *testing.T) {
 		points.Add("t", 0, 2)
 		testutil.Must(t, points.Write(files, "/data", layout.RecoveryPointName))
 
-		s, err := Open(t.Context(), Options{Dirs: []string{"/data"}, FS: files})
+		s, err := logstore.Open(t.Context(), logstore.Options{Dirs: []string{"/data"}, FS: files})
 		testutil.Must(t, err)
-		p, err := s.Ensure("t", topicID, 0, DefaultConfig())
+		p, err := s.Ensure("t", topicID, 0, logstore.DefaultConfig())
 		// The batch is set aside, and its offset is not used again.
 		if (err == nil) != opens || opens && p.LogEndOffset() != 3 {
 			t.Errorf("with the offset %d: %v", offset, err)
