@@ -7,7 +7,6 @@ import (
 
 	"kaas/internal/base/remotelog"
 	"kaas/logstore/index"
-	"kaas/logstore/retention"
 	"kaas/logstore/segment"
 )
 
@@ -92,7 +91,7 @@ func (l *List) Trimmed(logStart, localStart int64) (f *remotelog.File, changed b
 
 // Expired applies retention to a log whose local part rules describes. It returns how many segments
 // may go, and where the rest of the log begins. l must not be nil.
-func (l *List) Expired(rules retention.Rules, localStart int64) (count, next int64, reason string) {
+func (l *List) Expired(rules RetentionRules, localStart int64) (count, next int64, reason string) {
 	rules.TotalBytes += l.sizeBytes
 	n, reason := rules.DeletableRemote(l.file.Segments)
 	if n < len(l.file.Segments) {

@@ -8,7 +8,7 @@ import (
 	"kaas/internal/base/contain"
 	"kaas/internal/base/remotelog"
 	"kaas/internal/storage/locallog"
-	"kaas/logstore/retention"
+	"kaas/internal/storage/remote"
 	"kaas/logstore/segment"
 )
 
@@ -180,7 +180,7 @@ func findDue(edit locallog.Edit, c *locallog.Config, nowMs int64) (d due, err er
 		return due{}, nil
 	}
 	d = due{all: l.Segments().All, stable: l.LastStableOffset(), high: l.HighWatermark()}
-	rules := retention.Rules{
+	rules := remote.RetentionRules{
 		Delete:         true,
 		Local:          true,
 		RetentionBytes: c.LocalRetentionBytes,

@@ -8,7 +8,6 @@ import (
 	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/remote"
 	"kaas/internal/storage/tail"
-	"kaas/logstore/retention"
 	"kaas/logstore/segment"
 )
 
@@ -84,9 +83,9 @@ func expire(l *locallog.Log, nowMs int64, by scope) (found bool, err error) {
 	return found || foundLocal, err
 }
 
-func rulesOf(l *locallog.Log, nowMs int64, by scope) retention.Rules {
+func rulesOf(l *locallog.Log, nowMs int64, by scope) remote.RetentionRules {
 	c := l.Config()
-	return retention.Rules{
+	return remote.RetentionRules{
 		Delete:         c.CleanupDelete && !l.Mirror().ReadOnly(c), // a copy follows its source's start
 		RetentionBytes: c.RetentionBytes,
 		RetentionMs:    c.RetentionMs,

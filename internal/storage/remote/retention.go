@@ -1,12 +1,12 @@
-package retention
+package remote
 
 import (
 	"kaas/internal/base/remotelog"
 	"kaas/logstore/segment"
 )
 
-// Rules are what a log's retention goes by.
-type Rules struct {
+// RetentionRules are what a log's retention goes by.
+type RetentionRules struct {
 	Delete         bool  // cleanup.policy has delete
 	RetentionBytes int64 // -1: any size
 	RetentionMs    int64 // -1: any age
@@ -21,7 +21,7 @@ type Rules struct {
 
 // Deletable counts the oldest segments that may go, and says why the last of them may (UnifiedLog.deleteOldSegments). Caller:
 // Log.mu of the segments.
-func (r *Rules) Deletable(all []*segment.Segment) (n int, reason string, err error) {
+func (r *RetentionRules) Deletable(all []*segment.Segment) (n int, reason string, err error) {
 	surplus := r.surplus()
 	for i, g := range all {
 		end, size := g.EndOffset.Load(), g.SizeBytes.Load()
@@ -44,7 +44,7 @@ func (r *Rules) Deletable(all []*segment.Segment) (n int, reason string, err err
 }
 
 // DeletableRemote is Deletable for the remote segments, which come first in a log. TotalBytes includes them.
-func (r *Rules) DeletableRemote(all []remotelog.Segment) (n int, reason string) {
+func (r *RetentionRules) DeletableRemote(all []remotelog.Segment) (n int, reason string) {
 	surplus := r.surplus()
 	for _, g := range all {
 		why := r.reason(g.EndOffset, g.SizeBytes, surplus, func() int64 {
@@ -59,7 +59,7 @@ func (r *Rules) DeletableRemote(all []remotelog.Segment) (n int, reason string) 
 }
 
 // surplus is by how many bytes the log is too large.
-func (r *Rules) surplus() int64 {
+func (r *RetentionRules) surplus() int64 {
 	if !r.Delete || r.RetentionBytes < 0 {
 		return -1
 	}
@@ -67,7 +67,7 @@ func (r *Rules) surplus() int64 {
 }
 
 // reason says why the oldest segment may go, or is empty. newestMs is called only if its age decides.
-func (r *Rules) reason(end, size, surplus int64, newestMs func() int64) string {
+func (r *RetentionRules) reason(end, size, surplus int64, newestMs func() int64) string {
 	switch {
 	case end <= r.LogStart:
 		return "below the log start offset"
