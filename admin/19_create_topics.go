@@ -12,7 +12,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )

@@ -8,7 +8,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"

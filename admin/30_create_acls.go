@@ -9,9 +9,9 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/limits"
-	"kaas/internal/service/capacity"
+	"kaas/internal/limits"
 	"kaas/meta"
+	"kaas/meta/capacity"
 )
 
 // CreateAcls, key 30, v0 to v3.

@@ -8,9 +8,9 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/mirror/report"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/mirror/report"
 )
 
 // DescribeConfigs, key 32, v0 to v4.

@@ -9,7 +9,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

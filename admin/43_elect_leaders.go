@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/cluster/assignment"
 	"kaas/codec"
-	"kaas/internal/cluster/assignment"
 	"kaas/meta"
 )
 

@@ -5,8 +5,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/cluster/assignment"
 	"kaas/codec"
-	"kaas/internal/cluster/assignment"
 )
 
 // ListPartitionReassignments, key 46, v0 (KIP-455).

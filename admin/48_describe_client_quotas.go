@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/auth/quota"
 	"kaas/codec"
-	"kaas/quota"
 )
 
 // DescribeClientQuotas, key 48, v0 to v1.

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/auth/quota"
 	"kaas/codec"
-	"kaas/internal/service/capacity"
 	"kaas/meta"
-	"kaas/quota"
+	"kaas/meta/capacity"
 )
 
 // AlterClientQuotas, key 49, v0 to v1.

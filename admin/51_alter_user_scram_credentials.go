@@ -9,8 +9,8 @@ import (
 	"kaas/auth"
 	"kaas/auth/scram"
 	"kaas/codec"
-	"kaas/internal/service/capacity"
 	"kaas/meta"
+	"kaas/meta/capacity"
 )
 
 // AlterUserScramCredentials, key 51, v0.

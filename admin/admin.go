@@ -11,18 +11,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/auth/quota"
+	"kaas/broker/errcode"
 	"kaas/codec"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
-	"kaas/internal/mirror/report"
-	"kaas/internal/service/capacity"
-	"kaas/internal/service/errcode"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
 	"kaas/logstore"
 	"kaas/meta"
+	"kaas/meta/capacity"
 	"kaas/meta/config"
+	"kaas/mirror/report"
 	"kaas/obs"
-	"kaas/quota"
 )
 
 // Logs is what admin needs of the log store (*logstore.Store).

@@ -5,8 +5,8 @@ import (
 	"maps"
 
 	"kaas/codec"
-	"kaas/internal/service/capacity"
 	"kaas/meta"
+	"kaas/meta/capacity"
 )
 
 // This file has the writes that claim memory first. Deletions never do.

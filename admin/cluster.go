@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/cluster/assignment"
 	"kaas/codec"
-	"kaas/internal/cluster/assignment"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/cluster/assignment"
+	"kaas/cluster/assignment"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )

@@ -12,7 +12,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/meta"
 )

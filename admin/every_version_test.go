@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 // versionCase asks one thing of one key. codes are what the answer says, one for each

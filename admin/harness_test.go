@@ -14,15 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/auth/quota"
 	"kaas/codec"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/storetest"
 	"kaas/kube"
 	"kaas/kube/filestore"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
-	"kaas/quota"
 )
 
 // harness is the room on a real file store and reconciler. The broker's part, to

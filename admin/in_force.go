@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"kaas/codec"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

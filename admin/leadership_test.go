@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/mirror/report"
+	"kaas/mirror/report"
 )
 
 // asksMirrorStatus reports whether the description of a resource gets the entry mirror.status. The

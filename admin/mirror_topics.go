@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/mirror/report"
 	"kaas/meta"
+	"kaas/mirror/report"
 )
 
 // askForTopicID gives the resource of a new copy the id of the source's topic.

@@ -3,8 +3,8 @@ package admin
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/auth/quota"
 	"kaas/codec"
-	"kaas/quota"
 )
 
 // The first versions that know THROTTLING_QUOTA_EXCEEDED (KIP-599).

@@ -13,8 +13,8 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/service/capacity"
 	"kaas/meta"
+	"kaas/meta/capacity"
 	"kaas/meta/config"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/policy"
 	"kaas/meta"
-	"kaas/policy"
 )
 
 func mustCompile(t *testing.T, kind policy.Kind, expression string) Policy {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 )
 
 // Pool runs admin requests: at most workers at a time, at most queue more

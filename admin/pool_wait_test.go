@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 	"kaas/internal/testkit/testutil"
 )
 

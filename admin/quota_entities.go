@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/auth/quota"
 	"kaas/codec"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
-	"kaas/quota"
 )
 
 // quotaEntityPart returns the part of an entity that has this type, or nil for an unknown type.

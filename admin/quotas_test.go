@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/auth/quota"
 	"kaas/meta"
-	"kaas/quota"
 )
 
 // quotaChange is one entry of AlterClientQuotas; NaN removes a key.

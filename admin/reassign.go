@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/cluster/assignment"
 	"kaas/codec"
-	"kaas/internal/cluster/assignment"
 	"kaas/logstore"
 	"kaas/meta"
 )

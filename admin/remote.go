@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

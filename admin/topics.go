@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/codec"
-	"kaas/internal/base/pace"
-	"kaas/internal/service/capacity"
+	"kaas/internal/clock"
 	"kaas/meta"
+	"kaas/meta/capacity"
 	"kaas/meta/config"
 )
 
@@ -230,8 +230,8 @@ func (a *Admin) awaitTopics(ctx context.Context, r *codec.Request, pending []*pe
 }
 
 // refusalPoll spaces the checks whether the reconciler has refused a change.
-func refusalPoll() pace.Backoff {
-	return pace.Backoff{
+func refusalPoll() clock.Backoff {
+	return clock.Backoff{
 		First: adminRefusalPollMs * time.Millisecond,
 		Max:   adminRefusalPollMaxMs * time.Millisecond,
 	}

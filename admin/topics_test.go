@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/policy"
 	"kaas/codec"
 	"kaas/meta"
-	"kaas/policy"
 )
 
 // deleteTopicsV7 encodes what kmsg can't: v6 with validate_only before the tagged

@@ -14,7 +14,7 @@ import (
 	"kaas/auth"
 	"kaas/auth/scram"
 	"kaas/codec"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )

@@ -13,10 +13,10 @@ import (
 
 	"kaas/auth/scram"
 	"kaas/internal/base/aclgap"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/security/keyrecord"
-	"kaas/internal/service/listwatch"
 	"kaas/meta"
+	"kaas/meta/watch"
 )
 
 // goneUsersKept is how many removed users are remembered, for a request that changed
@@ -71,7 +71,7 @@ type set struct {
 type Directory struct {
 	options DirectoryOptions
 	current atomic.Pointer[set]
-	loop    *listwatch.Loop // nil in an EmptyDirectory
+	loop    *watch.Loop // nil in an EmptyDirectory
 	// stopKeys ends the watch of options.Keys. It is nil without them.
 	stopKeys func()
 
@@ -85,7 +85,7 @@ type Directory struct {
 	stored *StoredHosts
 	// gap is what the next publication says; it belongs to the same goroutine.
 	gap     aclgap.Gap
-	gapTask *listwatch.Task
+	gapTask *watch.Task
 
 	connections connections
 
@@ -169,7 +169,7 @@ func EmptyDirectory() *Directory {
 func StartDirectory(ctx context.Context, o DirectoryOptions) (*Directory, error) {
 	d := EmptyDirectory()
 	d.options = o
-	d.loop = listwatch.New(listwatch.Options{
+	d.loop = watch.New(watch.Options{
 		Store: o.Store, Kinds: []meta.Kind{meta.KindUser}, Logger: o.Logger,
 		Sync: d.sync, Apply: d.apply, MinBackoff: limits.ReconcileRetry,
 	})

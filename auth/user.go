@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"kaas/auth/scram"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )

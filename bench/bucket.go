@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/bench/driver"
-	"kaas/internal/base/parallel"
+	"kaas/internal/parallel"
 	"kaas/internal/testkit/s3env"
 )
 

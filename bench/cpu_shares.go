@@ -109,7 +109,7 @@ func (g *goroutineShare) identify(stack []string) {
 		}
 		switch {
 		case strings.HasPrefix(function, "kaas/logstore/groupcommit"),
-			strings.HasPrefix(function, "kaas/internal/storage/commit"):
+			strings.HasPrefix(function, "kaas/logstore/commit"):
 			g.stage = commitStage
 		case strings.HasPrefix(function, "kaas/internal/storage/tail"):
 			g.stage = tailsStage

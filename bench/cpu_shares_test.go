@@ -18,7 +18,7 @@ func TestSharesOfGoroutines(t *testing.T) {
 	add(6, 2, "kaas/internal/storage/tail.(*Buffer).Read", round)
 	add(4, 2, "kaas/netio.(*loop).wake", round)
 	add(15, 2, "golang.org/x/sys/unix.Pwritev2", round)
-	add(3, 3, "kaas/internal/storage/commit.worker")
+	add(3, 3, "kaas/logstore/commit.worker")
 	add(7, 4, writer)
 	add(5, 5, writer)
 	add(20, 6, "runtime.gcBgMarkWorker")

@@ -7,7 +7,7 @@ import (
 
 	"kaas/bench/driver"
 	"kaas/bench/rig"
-	"kaas/internal/base/parallel"
+	"kaas/internal/parallel"
 )
 
 // fleet is one side of a scenario with several brokers, kaas or Kafka. Its load has three topics, each led by one broker.

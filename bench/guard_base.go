@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"kaas/bench/generator"
-	"kaas/internal/base/parallel"
+	"kaas/internal/parallel"
 )
 
 // guardTime is how long after its start the guard begins further rounds for unclear rows.

@@ -10,7 +10,7 @@ import (
 
 	"kaas/bench/goals"
 	"kaas/bench/rig"
-	"kaas/internal/base/loopback"
+	"kaas/internal/loopback"
 	"kaas/internal/testkit/delaylink"
 )
 

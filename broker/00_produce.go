@@ -7,12 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/delay"
-	"kaas/internal/base/limits"
+	"kaas/internal/bufpool"
+	"kaas/internal/delay"
+	"kaas/internal/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/netio"

@@ -13,8 +13,8 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/delay"
-	"kaas/internal/base/limits"
+	"kaas/internal/delay"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta/config"

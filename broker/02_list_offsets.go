@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 	"kaas/codec"
-	"kaas/internal/base/remotelog"
 	"kaas/logstore"
+	"kaas/logstore/remotelog"
 )
 
 // offsetsInlineBytes is the largest ListOffsets or OffsetForLeaderEpoch that is answered on an event loop; a larger

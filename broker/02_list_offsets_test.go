@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/delay"
+	"kaas/internal/delay"
 )
 
 type offsetQuery struct {

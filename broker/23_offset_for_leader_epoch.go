@@ -9,8 +9,8 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/remotelog"
 	"kaas/logstore"
+	"kaas/logstore/remotelog"
 )
 
 // OffsetForLeaderEpoch (key 23), v2 to v4: where an epoch ends in this log.

@@ -9,7 +9,7 @@ import (
 
 	"kaas/auth/sasl"
 	"kaas/codec"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 // SaslAuthenticate (key 36), v0 to v2: one token of the mechanism and its answer.

@@ -14,17 +14,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/auth/quota"
+	"kaas/cluster/assignment"
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
-	"kaas/internal/cluster/assignment"
+	"kaas/coord/share"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
 	"kaas/internal/share/sharepartition"
-	"kaas/internal/share/sharestate"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta/config"
-	"kaas/quota"
 )
 
 func TestShareRecordsLeaveAsFileRanges(t *testing.T) {
@@ -243,8 +243,8 @@ func TestForgottenSharePartition(t *testing.T) {
 func TestShareOffsetReset(t *testing.T) {
 	for strategy, want := range map[string]int64{"latest": 3, "earliest": 1, "by_duration:PT90M": 2, "by_duration:PT1M": 3} {
 		f := newShareFixture(t, 1)
-		f.store.Delete(sharestate.Key{Group: "g", TopicID: f.topic}, func(*kerr.Error) {})
-		f.initialize(0, 2, sharestate.NoOffset)
+		f.store.Delete(share.Key{Group: "g", TopicID: f.topic}, func(*kerr.Error) {})
+		f.initialize(0, 2, share.NoOffset)
 		f.configure(map[string]string{"share.auto.offset.reset": strategy})
 		for hours := range 3 {
 			var builder batch.Builder
@@ -259,7 +259,7 @@ func TestShareOffsetReset(t *testing.T) {
 		r := a.fetchRequest(1)
 		r.MinBytes = 0
 		a.start(r).text()
-		f.store.Summary(sharestate.Key{Group: "g", TopicID: f.topic}, func(stored sharestate.State, _ *kerr.Error) {
+		f.store.Summary(share.Key{Group: "g", TopicID: f.topic}, func(stored share.State, _ *kerr.Error) {
 			if stored.StartOffset != want {
 				t.Errorf("%s: the stored start offset is %d, want %d", strategy, stored.StartOffset, want)
 			}
@@ -282,9 +282,9 @@ func TestShareFetchAfterDeleteRecords(t *testing.T) {
 
 func TestShareGroupBeyondTheEndOfTheLog(t *testing.T) {
 	f := newShareFixture(t, 1)
-	f.store.Read(sharestate.Key{Group: "g", TopicID: f.topic}, 0, func(state sharestate.State, _ *kerr.Error) {
-		state.StartOffset, state.Batches = 50, []sharestate.Batch{{First: 50, Last: 59, State: sharestate.Acknowledged, DeliveryCount: 1}}
-		f.store.Write(sharestate.Key{Group: "g", TopicID: f.topic}, state, func(*kerr.Error) {})
+	f.store.Read(share.Key{Group: "g", TopicID: f.topic}, 0, func(state share.State, _ *kerr.Error) {
+		state.StartOffset, state.Batches = 50, []share.Batch{{First: 50, Last: 59, State: share.Acknowledged, DeliveryCount: 1}}
+		f.store.Write(share.Key{Group: "g", TopicID: f.topic}, state, func(*kerr.Error) {})
 	})
 	call := f.consumer("a").fetch(10).waits()
 	f.produce(0, 1, 1)
@@ -293,9 +293,9 @@ func TestShareGroupBeyondTheEndOfTheLog(t *testing.T) {
 
 func TestRepairOfLostOffsetsIsRepeated(t *testing.T) {
 	f := newShareFixture(t, 1)
-	key := sharestate.Key{Group: "g", TopicID: f.topic}
-	f.store.Read(key, 0, func(state sharestate.State, _ *kerr.Error) {
-		state.Batches = []sharestate.Batch{{First: 0, Last: 9, State: sharestate.Acknowledged, DeliveryCount: 1}}
+	key := share.Key{Group: "g", TopicID: f.topic}
+	f.store.Read(key, 0, func(state share.State, _ *kerr.Error) {
+		state.Batches = []share.Batch{{First: 0, Last: 9, State: share.Acknowledged, DeliveryCount: 1}}
 		f.store.Write(key, state, func(*kerr.Error) {})
 	})
 	f.store.hold()
@@ -303,7 +303,7 @@ func TestRepairOfLostOffsetsIsRepeated(t *testing.T) {
 	testutil.Await(t, "the repair is sent", func() bool { f.store.mu.Lock(); defer f.store.mu.Unlock(); return len(f.store.held) > 0 })
 	f.store.finish(kerr.CoordinatorNotAvailable)
 	testutil.Await(t, "the offsets are free again", func() (free bool) {
-		f.store.Summary(key, func(stored sharestate.State, _ *kerr.Error) { free = stored.FirstUnfinished() == 0 })
+		f.store.Summary(key, func(stored share.State, _ *kerr.Error) { free = stored.FirstUnfinished() == 0 })
 		return free
 	})
 }
@@ -461,7 +461,7 @@ func TestShareFetchOverTheNetwork(t *testing.T) {
 	b := startQuotaBroker(t, map[string]float64{quota.ConsumerByteRate: 100_000})
 	f := &shareFixture{Broker: b.Broker, t: t, topic: b.createTopic("t", 1, nil).ID}
 	initialized := make(chan *kerr.Error, 1)
-	b.coordinators.ShareState().Initialize(sharestate.Key{Group: "g", TopicID: f.topic}, 1, 0, func(err *kerr.Error) { initialized <- err })
+	b.coordinators.ShareState().Initialize(share.Key{Group: "g", TopicID: f.topic}, 1, 0, func(err *kerr.Error) { initialized <- err })
 	if err := <-initialized; err != nil {
 		t.Fatal(err)
 	}

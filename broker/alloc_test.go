@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/invariants"
+	"kaas/internal/invariants"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -11,20 +11,20 @@ import (
 	"time"
 
 	"kaas/auth"
+	"kaas/auth/quota"
 	"kaas/auth/sasl"
 	"kaas/broker/coordinators"
 	"kaas/broker/firstuse"
-	"kaas/broker/internal/observer"
-	"kaas/broker/internal/served"
-	"kaas/broker/internal/sharefetch"
+	"kaas/broker/lag"
+	"kaas/broker/observer"
+	"kaas/broker/served"
+	"kaas/broker/sharefetch"
+	"kaas/cluster/trash"
 	"kaas/codec"
-	"kaas/internal/base/budget"
-	"kaas/internal/service/lag"
-	"kaas/internal/service/trash"
+	"kaas/internal/budget"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
-	"kaas/quota"
 )
 
 // Pool runs the handlers of class pool. Submit never blocks; false: the pool and

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 )

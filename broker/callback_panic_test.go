@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 	"kaas/internal/testkit/testutil"
 )
 

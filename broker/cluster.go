@@ -3,11 +3,11 @@ package broker
 import (
 	"context"
 
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
-	"kaas/internal/service/trash"
+	"kaas/cluster/assignment"
+	"kaas/cluster/trash"
 	"kaas/logstore"
 	"kaas/meta"
+	"kaas/netio/peer"
 )
 
 // Cluster is what a broker knows of the cluster in cluster mode.
@@ -51,7 +51,7 @@ func (b *Broker) Demand(topic meta.UUID, index int32) (forPartition, forTopic bo
 }
 
 // Removals implements lifecycle.Broker. In a cluster the observer only stops serving a removed topic,
-// and internal/cluster/lifecycle does the rest through these methods.
+// and cluster/lifecycle does the rest through these methods.
 type Removals struct{ broker *Broker }
 
 // Removals returns what cluster mode needs to remove and restore topics.

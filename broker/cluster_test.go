@@ -10,14 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/cluster/assignment"
+	"kaas/cluster/assignment"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
 )
 
-// assignedBroker is node 1 of a cluster whose topic t has one partition. The test plays internal/cluster/member.
+// assignedBroker is node 1 of a cluster whose topic t has one partition. The test plays cluster/member.
 // Incarnation n belongs to node n.
 type assignedBroker struct {
 	*testBroker

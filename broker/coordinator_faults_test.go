@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/coord"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/contain"
-	"kaas/internal/share/sharestate"
+	"kaas/coord/share"
+	"kaas/internal/budget"
+	"kaas/internal/contain"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -28,7 +28,7 @@ var coordinatorWrites = map[string]func(tb *testBroker, key string) int16{
 	},
 	"share": func(tb *testBroker, key string) int16 {
 		result := make(chan *kerr.Error, 1)
-		partition := sharestate.Key{Group: key, TopicID: servedID(tb.Broker, "t")}
+		partition := share.Key{Group: key, TopicID: servedID(tb.Broker, "t")}
 		tb.coordinators.ShareState().Initialize(partition, 1, 7, func(err *kerr.Error) { result <- err })
 		if err := <-result; err != nil {
 			return err.Code
@@ -55,15 +55,15 @@ func TestCoordinatorsContainPanics(t *testing.T) {
 	for kind, write := range coordinatorWrites {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			share := budget.NewShare("coordinators", 1<<30)
-			tb := startCoordinatingBroker(t, &budget.Budget{Groups: share, Transactions: share})
+			shared := budget.NewShare("coordinators", 1<<30)
+			tb := startCoordinatingBroker(t, &budget.Budget{Groups: shared, Transactions: shared})
 			point := "coordinator replay"
 			if kind == "share" {
 				point = "share state replay"
 			}
 			shardOf := func(key string) int32 {
 				if kind == "share" {
-					key = sharestate.Key{Group: key, TopicID: servedID(tb.Broker, "t")}.String()
+					key = share.Key{Group: key, TopicID: servedID(tb.Broker, "t")}.String()
 				}
 				return coord.PartitionFor(key, 2)
 			}
@@ -83,7 +83,7 @@ func TestCoordinatorsContainPanics(t *testing.T) {
 			}
 			works(bad)
 			works(other)
-			usedBytes := share.UsedBytes()
+			usedBytes := shared.UsedBytes()
 
 			stop := contain.Inject("coordinator request", bad)
 			fails()
@@ -98,11 +98,11 @@ func TestCoordinatorsContainPanics(t *testing.T) {
 			fails()
 			stop()
 			works(bad)
-			if got := share.UsedBytes(); got != usedBytes || got == 0 {
+			if got := shared.UsedBytes(); got != usedBytes || got == 0 {
 				t.Errorf("%d bytes are counted after the reloads, and %d were before", got, usedBytes)
 			}
 			tb.shutdown()
-			if got := share.UsedBytes(); got != 0 {
+			if got := shared.UsedBytes(); got != 0 {
 				t.Errorf("%d bytes are counted after the stop", got)
 			}
 		})

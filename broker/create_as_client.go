@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/auth/quota"
 	"kaas/codec"
 	"kaas/meta"
-	"kaas/quota"
 )
 
 // createTopicsAs runs a CreateTopics request as if the client of cause had sent it, so that its ACLs,

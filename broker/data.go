@@ -6,12 +6,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/broker/internal/purgatory"
-	"kaas/broker/internal/served"
+	"kaas/broker/purgatory"
+	"kaas/broker/served"
 	"kaas/codec"
-	"kaas/internal/base/delay"
-	"kaas/internal/base/remotelog"
+	"kaas/internal/delay"
 	"kaas/logstore"
+	"kaas/logstore/remotelog"
 	"kaas/netio"
 	"kaas/obs"
 )

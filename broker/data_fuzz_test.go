@@ -11,7 +11,7 @@ import (
 
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/testutil"
 )
 

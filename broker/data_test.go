@@ -14,8 +14,8 @@ import (
 
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/vfs"
+	"kaas/internal/bufpool"
+	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"

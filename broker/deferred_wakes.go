@@ -1,6 +1,6 @@
 package broker
 
-import "kaas/broker/internal/served"
+import "kaas/broker/served"
 
 // deferredWakes are the partitions that an event loop appends to, and whose parked fetches it wakes
 // after all the requests that it has read together. A fetch of several partitions then finds the new

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/cluster/assignment"
+	"kaas/cluster/assignment"
 )
 
 func TestDemandIsNotedWhileThereIsNoLeader(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
+	"kaas/internal/bufpool"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/netio"

@@ -13,8 +13,8 @@ import (
 
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/vfs"
+	"kaas/internal/bufpool"
+	"kaas/internal/vfs"
 )
 
 // syncGate holds or fails the syncs of log files.

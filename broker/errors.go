@@ -3,7 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/service/errcode"
+	"kaas/broker/errcode"
 )
 
 // kafkaError is the Kafka error for err on the data path, or nil for nil. The caller logs the cause

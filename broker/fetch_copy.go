@@ -3,7 +3,7 @@ package broker
 import (
 	"math"
 
-	"kaas/broker/internal/fetchreply"
+	"kaas/broker/fetchreply"
 	"kaas/codec"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/vfs"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 // networkVolume is a file system in memory that claims to be on the network. A hook sees each read of a file.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"unsafe"
 
-	"kaas/broker/internal/purgatory"
+	"kaas/broker/purgatory"
 )
 
 const (

@@ -10,11 +10,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/broker/internal/fetchreply"
-	"kaas/broker/internal/purgatory"
+	"kaas/broker/fetchreply"
+	"kaas/broker/purgatory"
 	"kaas/codec"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/budget"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/netio"

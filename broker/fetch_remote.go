@@ -3,9 +3,9 @@ package broker
 import (
 	"sync"
 
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 	"kaas/internal/base/millis"
-	"kaas/internal/base/remotelog"
+	"kaas/logstore/remotelog"
 )
 
 // A read of a remote segment that is not in the cache starts a download and returns at once. The fetch

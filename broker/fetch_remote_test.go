@@ -15,13 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 	"kaas/codec/batch"
 	"kaas/internal/base/millis"
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore"
+	"kaas/logstore/remotelog"
 	"kaas/meta/config"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 	"kaas/codec"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

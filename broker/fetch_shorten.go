@@ -5,8 +5,8 @@ import (
 	"math"
 	"math/rand/v2"
 
+	"kaas/auth/quota"
 	"kaas/logstore"
-	"kaas/quota"
 )
 
 // A fetch first reads what Kafka would send. If the broker's memory or the user's quota allows less,

@@ -7,11 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/auth/quota"
 	"kaas/codec"
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/meta/config"
-	"kaas/quota"
 )
 
 // fillBacklog gives each partition of topic t so many batches, and returns a fetch of them all.

@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 	"kaas/codec/batch"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 	"kaas/meta"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/meta/config"

@@ -14,7 +14,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 	"kaas/meta"
 	"kaas/meta/config"
 )

@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"kaas/internal/service/lag"
+	"kaas/broker/lag"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"

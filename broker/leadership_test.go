@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )

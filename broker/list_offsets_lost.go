@@ -3,7 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/offsetgap"
+	"kaas/codec/offsetgap"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 )

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/contain"
 	"kaas/internal/base/millis"
-	"kaas/internal/base/remotelog"
+	"kaas/internal/contain"
 	"kaas/logstore"
+	"kaas/logstore/remotelog"
 )
 
 const (

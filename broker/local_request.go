@@ -13,7 +13,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 // localSessions numbers the sessions without a socket. Their ids have the highest bit, which no connection's has.

@@ -6,8 +6,8 @@ import (
 
 	"kaas/auth"
 	"kaas/auth/sasl"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
+	"kaas/internal/limits"
 	"kaas/netio"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/cluster/assignment"
+	"kaas/cluster/assignment"
 	"kaas/internal/testkit/testutil"
 )
 

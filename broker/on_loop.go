@@ -1,6 +1,6 @@
 package broker
 
-import "kaas/internal/base/delay"
+import "kaas/internal/delay"
 
 // A request that has waited for a commit or for records goes on on its connection's event loop.
 //

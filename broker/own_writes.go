@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 	"kaas/codec"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/logstore"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
+	"kaas/internal/limits"
 	"kaas/logstore"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
+	"kaas/internal/bufpool"
+	"kaas/internal/limits"
 	"kaas/logstore"
 )
 

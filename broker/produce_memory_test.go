@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/contain"
+	"kaas/internal/budget"
+	"kaas/internal/contain"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"

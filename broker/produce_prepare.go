@@ -6,13 +6,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/auth"
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 	"kaas/codec"
 	"kaas/codec/batch"
 	"kaas/internal/base/allowance"
-	"kaas/internal/base/bufpool"
 	"kaas/internal/base/schematopic"
-	"kaas/internal/base/skim"
+	"kaas/internal/bufpool"
+	"kaas/netio/skim"
 )
 
 // The first phase of a Produce finds each partition and its one batch, or refuses it. It never waits.

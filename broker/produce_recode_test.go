@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 	"kaas/internal/testkit/testutil"
 )
 

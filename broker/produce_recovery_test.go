@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 // A request waits for its commits only after its last append. While that one hangs, the first

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/auth/quota"
 	"kaas/codec"
-	"kaas/quota"
 )
 
 // The answer to a Produce is encoded by hand into one pooled buffer.

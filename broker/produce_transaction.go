@@ -8,7 +8,7 @@ import (
 	"kaas/broker/coordinators"
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 )
 
 // A batch that begins a transaction in a partition waits for the coordinator of its transactional id

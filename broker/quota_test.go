@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/auth/quota"
 	"kaas/meta/config"
-	"kaas/quota"
 )
 
 func startQuotaBroker(t *testing.T, quotas map[string]float64) *testBroker {

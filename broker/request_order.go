@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/order"
+	"kaas/internal/limits"
 )
 
 // A request sees the effects of every earlier request on its connection, and of no later one.

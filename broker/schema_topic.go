@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 	"kaas/internal/base/schematopic"
 	"kaas/logstore"
 )

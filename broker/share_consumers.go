@@ -7,12 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
-	"kaas/broker/internal/fetchreply"
-	"kaas/broker/internal/served"
-	"kaas/broker/internal/sharefetch"
+	"kaas/broker/fetchreply"
+	"kaas/broker/served"
+	"kaas/broker/sharefetch"
 	"kaas/codec"
-	"kaas/internal/cluster/peer"
 	"kaas/logstore"
+	"kaas/netio/peer"
 )
 
 // Package sharefetch serves ShareFetch and ShareAcknowledge. This file gives it what they have in common

@@ -8,16 +8,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/broker/internal/sharefetch"
+	"kaas/broker/sharefetch"
+	"kaas/cluster/assignment"
 	"kaas/codec/batch"
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
+	"kaas/coord/share"
 	"kaas/internal/share/deadletter"
 	"kaas/internal/share/sharepartition"
-	"kaas/internal/share/sharestate"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta/config"
+	"kaas/netio/peer"
 )
 
 // deadLetters waits for n records in a topic, and returns the value, offset and reason of each.
@@ -63,7 +63,7 @@ func TestDeadLetters(t *testing.T) {
 		t.Fatal(got)
 	}
 	testutil.Await(t, "the records are archived", func() (archived bool) {
-		f.store.Summary(sharestate.Key{Group: "g", TopicID: f.topic}, func(s sharestate.State, _ *kerr.Error) { archived = s.StartOffset+int64(s.CompleteCount) == 3 })
+		f.store.Summary(share.Key{Group: "g", TopicID: f.topic}, func(s share.State, _ *kerr.Error) { archived = s.StartOffset+int64(s.CompleteCount) == 3 })
 		return archived
 	})
 }
@@ -99,7 +99,7 @@ func TestRecordIsUnfinishedUntilItsDeadLetterIsWritten(t *testing.T) {
 		"errors.deadletterqueue.copy.record.enable": "true",
 	})
 	finished := func() (n int64) {
-		f.store.Summary(sharestate.Key{Group: "g", TopicID: f.topic}, func(s sharestate.State, _ *kerr.Error) {
+		f.store.Summary(share.Key{Group: "g", TopicID: f.topic}, func(s share.State, _ *kerr.Error) {
 			n = s.StartOffset + int64(s.CompleteCount)
 		})
 		return n
@@ -146,9 +146,9 @@ func TestDeadLettersResumeOnAnotherBroker(t *testing.T) {
 	f := shareFixtureOn(t, here)
 	f.configure(map[string]string{"errors.deadletterqueue.topic.name": "dlq.g"})
 	f.produce(0, 1, 0)
-	key := sharestate.Key{Group: "g", TopicID: f.topic}
-	f.store.Read(key, 0, func(state sharestate.State, _ *kerr.Error) { // as an earlier leader has left it
-		state.Batches = []sharestate.Batch{{State: sharestate.Archiving, DeliveryCount: 1}}
+	key := share.Key{Group: "g", TopicID: f.topic}
+	f.store.Read(key, 0, func(state share.State, _ *kerr.Error) { // as an earlier leader has left it
+		state.Batches = []share.Batch{{State: share.Archiving, DeliveryCount: 1}}
 		f.store.Write(key, state, func(*kerr.Error) {})
 	})
 	f.consumer("a").poll(1).is("p0")

@@ -9,19 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/coord/share"
 	"kaas/internal/service/coordretry"
-	"kaas/internal/share/sharestate"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 
 // movingShareStore fails some writes, as the store does while the share coordinator moves.
 type movingShareStore struct {
-	sharestate.Store
+	share.Store
 	failures atomic.Int32
 }
 
-func (s *movingShareStore) Write(key sharestate.Key, change sharestate.State, done func(*kerr.Error)) {
+func (s *movingShareStore) Write(key share.Key, change share.State, done func(*kerr.Error)) {
 	if s.failures.Add(-1) >= 0 {
 		done(kerr.CoordinatorNotAvailable)
 		return

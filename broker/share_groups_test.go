@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/group"
-	"kaas/internal/share/sharestate"
+	"kaas/coord/group"
+	"kaas/coord/share"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
@@ -45,8 +45,8 @@ func TestShareGroupLag(t *testing.T) {
 	id := b.Images.Load().Topic("t").ID
 	(&shareFixture{Broker: b, t: t, topic: id}).produce(0, 10, 1)
 	written := make(chan *kerr.Error, 1)
-	b.coordinators.ShareState().Write(sharestate.Key{Group: "g", TopicID: id}, sharestate.State{StateEpoch: 1, StartOffset: 3, CompleteCount: 2,
-		Batches: []sharestate.Batch{{First: 5, Last: 6, State: sharestate.Acknowledged, DeliveryCount: 1}}}, func(err *kerr.Error) { written <- err })
+	b.coordinators.ShareState().Write(share.Key{Group: "g", TopicID: id}, share.State{StateEpoch: 1, StartOffset: 3, CompleteCount: 2,
+		Batches: []share.Batch{{First: 5, Last: 6, State: share.Acknowledged, DeliveryCount: 1}}}, func(err *kerr.Error) { written <- err })
 	if err := <-written; err != nil {
 		t.Fatal(err)
 	}

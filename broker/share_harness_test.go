@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
+	"kaas/coord/share"
 	"kaas/internal/share/sharepartition"
-	"kaas/internal/share/sharestate"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
@@ -30,13 +30,13 @@ type shareFixture struct {
 
 // heldShareStore keeps writes back while holding is set.
 type heldShareStore struct {
-	sharestate.Memory
+	share.Memory
 	mu      sync.Mutex
 	holding bool
 	held    []func(*kerr.Error)
 }
 
-func (s *heldShareStore) Write(key sharestate.Key, change sharestate.State, done func(*kerr.Error)) {
+func (s *heldShareStore) Write(key share.Key, change share.State, done func(*kerr.Error)) {
 	write := func(failure *kerr.Error) {
 		if failure != nil {
 			done(failure)
@@ -88,7 +88,7 @@ func shareFixtureOn(t *testing.T, b *Broker) *shareFixture {
 }
 
 func (f *shareFixture) initialize(partition, stateEpoch int32, offset int64) {
-	f.store.Initialize(sharestate.Key{Group: "g", TopicID: f.topic, Partition: partition}, stateEpoch, offset, func(err *kerr.Error) {
+	f.store.Initialize(share.Key{Group: "g", TopicID: f.topic, Partition: partition}, stateEpoch, offset, func(err *kerr.Error) {
 		if err != nil {
 			f.t.Fatal(err)
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
+	"kaas/coord/share"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
 	"kaas/internal/share/sharepartition"
-	"kaas/internal/share/sharestate"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -127,15 +127,15 @@ func TestFragmentedSharePartitionsLoadInTurn(t *testing.T) {
 	f := newShareFixture(t, partitions)
 	memory := budget.NewShare("groups", 96<<10)
 	f.shares.GroupMemory = memory
-	stored := sharestate.State{StateEpoch: 1}
+	stored := share.State{StateEpoch: 1}
 	for offset := int64(1); offset < records; offset += 2 {
-		stored.Batches = append(stored.Batches, sharestate.Batch{
-			First: offset, Last: offset, State: sharestate.Acknowledged, DeliveryCount: 1,
+		stored.Batches = append(stored.Batches, share.Batch{
+			First: offset, Last: offset, State: share.Acknowledged, DeliveryCount: 1,
 		})
 	}
 	for partition := range int32(partitions) {
 		f.produce(partition, records, 0)
-		key := sharestate.Key{Group: "g", TopicID: f.topic, Partition: partition}
+		key := share.Key{Group: "g", TopicID: f.topic, Partition: partition}
 		f.store.Write(key, stored, func(err *kerr.Error) {
 			if err != nil {
 				t.Fatal(err)
@@ -153,12 +153,12 @@ func TestFragmentedSharePartitionsLoadInTurn(t *testing.T) {
 
 // lateShareReads answers its first count reads together.
 type lateShareReads struct {
-	sharestate.Store
+	share.Store
 	count int
 	reads []func()
 }
 
-func (s *lateShareReads) Read(key sharestate.Key, epoch int32, done func(sharestate.State, *kerr.Error)) {
+func (s *lateShareReads) Read(key share.Key, epoch int32, done func(share.State, *kerr.Error)) {
 	s.reads = append(s.reads, func() { s.Store.Read(key, epoch, done) })
 	if s.count--; s.count <= 0 {
 		reads := s.reads

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"kaas/codec"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/obs"
 )
 

@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"kaas/broker/internal/observer"
-	"kaas/broker/internal/served"
+	"kaas/broker/observer"
+	"kaas/broker/served"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
-	"kaas/broker/internal/served"
-	"kaas/internal/base/limits"
+	"kaas/broker/served"
+	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/obs"
 )

@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"kaas/broker/internal/served"
+	"kaas/broker/served"
 )
 
 // Prometheus takes a counter that falls for a restart, and shows its whole value as new traffic.

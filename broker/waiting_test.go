@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 	"kaas/internal/testkit/testutil"
 	"kaas/netio"
 )

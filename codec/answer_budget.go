@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
 )
 
 // AnswerError says why there is no memory for an answer.

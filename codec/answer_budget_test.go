@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
+	"kaas/internal/budget"
+	"kaas/internal/bufpool"
+	"kaas/internal/limits"
 )
 
 // unreadSink keeps a reply as a connection does whose peer is not reading.

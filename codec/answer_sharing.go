@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 	"sync"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 // sharedBodyBytes is the size from which unsent responses with equal bodies share one buffer.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // lengthBytes is an upper bound for the length in front of a string, bytes or an array, in any

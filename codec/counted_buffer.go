@@ -3,7 +3,7 @@ package codec
 import (
 	"sync"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 // CountedBuffer returns a buffer for a part of a response that the handler encodes itself. It counts against the memory for

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 )
 
 // Request.life rises by lifeStep whenever the request ends or returns to dispatch.

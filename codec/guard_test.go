@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/contain"
+	"kaas/internal/bufpool"
+	"kaas/internal/contain"
 )
 
 // A handler that panics costs its connection only; one that had answered, nothing.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/contain"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/order"
+	"kaas/internal/bufpool"
+	"kaas/internal/contain"
+	"kaas/internal/limits"
 )
 
 // Sink is the place of one reply in its connection's order. netio's *Slot is one.

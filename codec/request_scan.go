@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // scanBody checks the limits of a request body before the decoder allocates anything, and returns

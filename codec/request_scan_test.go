@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // populate gives every field of a message a value and every list two elements.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/contain"
+	"kaas/internal/bufpool"
+	"kaas/internal/contain"
 )
 
 // recordingSink keeps what a request ended with.

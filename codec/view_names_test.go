@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // The broker copies a topic name for each partition below it, so a long name would multiply.

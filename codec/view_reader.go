@@ -3,7 +3,7 @@ package codec
 import (
 	"encoding/binary"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // viewReader walks one body. It never allocates and never panics: a read that

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 )
 
 // coordBufferKept is what a shard keeps of its batch buffer, and of its append buffer, from turn to turn. Two buffers

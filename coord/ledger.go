@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 	"kaas/obs"
 )
 

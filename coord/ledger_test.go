@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"kaas/coord"
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 func TestLedgerBorrowsWarnsAndKeepsItsReserve(t *testing.T) {

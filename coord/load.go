@@ -7,7 +7,7 @@ import (
 	"log/slog"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // coordSkippedRecordLines of log about records that a load can't read; the rest is only counted.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/pace"
+	"kaas/internal/clock"
 )
 
 const (
@@ -122,7 +122,7 @@ func (c *core) queueAppend(batches []byte, number uint64) {
 			if err == nil {
 				return
 			}
-			if !errors.Is(err, ErrStalled) || !pace.Sleep(q.ctx, queueRetryTime) {
+			if !errors.Is(err, ErrStalled) || !clock.Sleep(q.ctx, queueRetryTime) {
 				c.commits.fail(err)
 			}
 		}

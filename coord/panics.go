@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"time"
 
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/contain"
+	"kaas/internal/budget"
+	"kaas/internal/contain"
 	"kaas/internal/testkit/testutil"
 )
 

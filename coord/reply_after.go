@@ -5,7 +5,7 @@ import (
 	"sort"
 	"sync/atomic"
 
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 )
 
 // loadedBatch is the number of the batch that stands for everything that the load has replayed.

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/contain"
 	"kaas/internal/base/millis"
-	"kaas/internal/base/pace"
+	"kaas/internal/clock"
+	"kaas/internal/contain"
 )
 
 // One coordinator shard (coord). A shard holds at most the queue, plus what its machine parks itself (requests that
@@ -172,7 +172,7 @@ func (s *shard[M]) own() {
 	defer close(s.ended)
 	defer s.refusePosted()
 	defer s.stop(false) // also when it is the log that says ErrNotCoordinator
-	backoff := pace.Backoff{
+	backoff := clock.Backoff{
 		First: coordReloadFirstMs * time.Millisecond,
 		Max:   coordReloadMaxMs * time.Millisecond,
 	}
@@ -201,7 +201,7 @@ func (s *shard[M]) own() {
 			wait = s.suspendCulprit(wait)
 		}
 		s.logger.Error(message, "error", err, "retryMs", wait.Milliseconds())
-		if !pace.Sleep(s.ctx, wait) {
+		if !clock.Sleep(s.ctx, wait) {
 			return
 		}
 	}

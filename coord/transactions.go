@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 )
 
 // producerEpochs are the epochs of the producers in batches that are not appended

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/bench/driver"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 )
 

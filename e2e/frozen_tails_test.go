@@ -19,7 +19,7 @@ import (
 
 	"kaas/bench/driver"
 	"kaas/bench/rig"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 )

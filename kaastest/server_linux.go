@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/server"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
+	"kaas/server"
 )
 
 // These are the defaults of a broker with users.

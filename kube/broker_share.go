@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"kaas/internal/service/capacity"
 	"kaas/meta"
+	"kaas/meta/capacity"
 )
 
 // brokerSharePoll is how often refused topics make the operator look for a changed limit.

@@ -11,11 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
 	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/storetest"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/kube"
 	"kaas/kube/filestore"
 	"kaas/meta"

@@ -6,16 +6,16 @@ import (
 	"iter"
 	"log/slog"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/service/listwatch"
+	"kaas/internal/limits"
 	"kaas/meta"
+	"kaas/meta/watch"
 )
 
 // follower reconciles all resources of one kind together whenever one of them changes. It suits
 // kinds that have few resources. All state belongs to the loop's goroutine.
 type follower struct {
-	loop  *listwatch.Loop
-	retry *listwatch.Task
+	loop  *watch.Loop
+	retry *watch.Task
 	whole followed
 	// unfinished is set while the last reconcile has left something undone.
 	unfinished bool
@@ -33,7 +33,7 @@ type followed interface {
 // startFollower returns when the resources that exist are reconciled.
 func startFollower(ctx context.Context, store meta.ResourceStore, logger *slog.Logger, kind meta.Kind, whole followed) (*follower, error) {
 	f := &follower{whole: whole}
-	f.loop = listwatch.New(listwatch.Options{
+	f.loop = watch.New(watch.Options{
 		Store: store, Kinds: []meta.Kind{kind}, Logger: logger,
 		Sync: f.sync, Apply: f.apply, MaxBatch: 1, MinBackoff: limits.ReconcileRetry,
 	})

@@ -4,8 +4,8 @@ import (
 	"log/slog"
 	"time"
 
-	"kaas/internal/service/capacity"
 	"kaas/meta"
+	"kaas/meta/capacity"
 )
 
 // ReconcilerOptions wires a Reconciler.

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/service/kinds"
-	"kaas/internal/service/listwatch"
 	"kaas/meta"
+	"kaas/meta/watch"
 )
 
 // Reconciler makes the status of topics follow their spec. It knows the store
@@ -25,9 +25,9 @@ import (
 type Reconciler struct {
 	options   ReconcilerOptions
 	logger    *slog.Logger
-	loop      *listwatch.Loop
-	retryTask *listwatch.Task
-	shareTask *listwatch.Task
+	loop      *watch.Loop
+	retryTask *watch.Task
+	shareTask *watch.Task
 
 	topics      map[string]*meta.KafkaTopic // by resource name
 	byName      map[string][]string         // Kafka name → resource names that claim it
@@ -70,7 +70,7 @@ func StartReconciler(ctx context.Context, o ReconcilerOptions) (*Reconciler, err
 		o.DefaultPartitions = func() int32 { return 1 }
 	}
 	r := &Reconciler{options: o, logger: o.Logger, retry: make(map[string]bool), firstPass: true}
-	r.loop = listwatch.New(listwatch.Options{
+	r.loop = watch.New(watch.Options{
 		Store: o.Store, Kinds: []meta.Kind{meta.KindTopic}, Logger: o.Logger,
 		Sync: r.sync, Apply: r.apply, MaxBatch: limits.ResourceBatch, BeforeWait: r.scheduleRetry,
 		MinBackoff: limits.ReconcileRetry,

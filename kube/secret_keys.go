@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"kaas/auth"
-	"kaas/internal/base/parallel"
+	"kaas/internal/parallel"
 	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )

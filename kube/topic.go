@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/service/capacity"
 	"kaas/internal/service/kinds"
 	"kaas/meta"
+	"kaas/meta/capacity"
 )
 
 // The rules of a topic: what status says for a spec. Nothing here writes.

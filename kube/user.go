@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/service/kinds"
-	"kaas/internal/service/listwatch"
 	"kaas/meta"
+	"kaas/meta/watch"
 )
 
 // UserOptions wires a UserReconciler.
@@ -51,10 +51,10 @@ type UserOptions struct {
 // All state belongs to the reconciler's goroutine.
 type UserReconciler struct {
 	options   UserOptions
-	loop      *listwatch.Loop
-	retryTask *listwatch.Task
+	loop      *watch.Loop
+	retryTask *watch.Task
 	// flushTask and stopPasswords are nil without UserOptions.Passwords.
-	flushTask     *listwatch.Task
+	flushTask     *watch.Task
 	stopPasswords func()
 
 	users   map[string]*meta.KafkaUser // by resource name
@@ -88,7 +88,7 @@ func StartUsers(o UserOptions) *UserReconciler {
 		watched = []meta.Kind{meta.KindUser}
 		maxBatch = passwordBatch
 	}
-	r.loop = listwatch.New(listwatch.Options{
+	r.loop = watch.New(watch.Options{
 		Store: o.Store, Kinds: watched, Logger: o.Logger,
 		Sync: r.sync, Apply: r.apply, BeforeWait: r.scheduleRetry, MinBackoff: limits.ReconcileRetry,
 		MaxBatch: maxBatch,

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

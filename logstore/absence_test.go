@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"kaas/internal/base/absence"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // A manifest that is applied again after a purge may ask for the old id.

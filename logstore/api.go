@@ -4,15 +4,15 @@ import (
 	"log/slog"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/commit"
-	"kaas/internal/storage/locallog"
+	"kaas/internal/budget"
+	"kaas/internal/vfs"
 	"kaas/logstore/cleaner"
+	"kaas/logstore/commit"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/index"
 	"kaas/logstore/logconfig"
+	"kaas/logstore/partition"
+	"kaas/logstore/remotelog"
 	"kaas/logstore/segment"
 	"kaas/logstore/validate"
 )
@@ -80,13 +80,13 @@ type RecoveryListener interface {
 
 // The types of appends and reads, under the names that callers of a Store use.
 type (
-	Origin          = locallog.Origin
+	Origin          = partition.Origin
 	Checked         = validate.Checked
-	AppendOptions   = locallog.AppendOptions
-	AppendResult    = locallog.AppendResult
+	AppendOptions   = partition.AppendOptions
+	AppendResult    = partition.AppendResult
 	Waiter          = groupcommit.Waiter
-	Isolation       = locallog.Isolation
-	ReadRequest     = locallog.ReadRequest
+	Isolation       = partition.Isolation
+	ReadRequest     = partition.ReadRequest
 	Slice           = segment.Slice
 	AbortedTxn      = index.AbortedTxn
 	TimestampOffset = segment.TimestampOffset
@@ -94,10 +94,10 @@ type (
 
 // The origins of an append, and the isolation levels of a read.
 const (
-	OriginClient      = locallog.OriginClient
-	OriginCoordinator = locallog.OriginCoordinator
+	OriginClient      = partition.OriginClient
+	OriginCoordinator = partition.OriginCoordinator
 
-	ReadLogEnd      = locallog.ReadLogEnd
-	ReadUncommitted = locallog.ReadUncommitted
-	ReadCommitted   = locallog.ReadCommitted
+	ReadLogEnd      = partition.ReadLogEnd
+	ReadUncommitted = partition.ReadUncommitted
+	ReadCommitted   = partition.ReadCommitted
 )

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kaas/internal/base/contain"
-	"kaas/internal/base/vfs"
+	"kaas/internal/contain"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

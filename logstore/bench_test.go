@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // BenchmarkAppend is validation, patch, write and index, without the commit.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/commit"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
+	"kaas/logstore/commit"
 	"kaas/logstore/journal"
 )
 

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/locallog"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // holdingTails is a journaled store whose tails are written only on demand.
@@ -207,7 +207,7 @@ func TestEventLoopsDoNotWaitForAFrozenVolume(t *testing.T) {
 	uptime.Add(int64(time.Second))
 	expect("acks=1", p, AppendOptions{NoWait: true}, ErrWouldBlock)
 	testutil.Eventually(t, func() error {
-		if !locallog.CommitIsSlow(&offsets.Log) {
+		if !partition.CommitIsSlow(&offsets.Log) {
 			return errors.New("the round has not begun")
 		}
 		return nil
@@ -263,7 +263,7 @@ func TestSyncOnAFullVolumeLeavesBufferedRecordsInTheJournal(t *testing.T) {
 	putAwaited(t, p, records("a"))
 	full.Store(true)
 	h.s.checkpoint()
-	if err := p.Files().SyncAll(); !errors.Is(err, locallog.ErrNotInFiles) || p.Err() != nil || p.Progress.RecoveryPoint.Load() != 0 {
+	if err := p.Files().SyncAll(); !errors.Is(err, partition.ErrNotInFiles) || p.Err() != nil || p.Progress.RecoveryPoint.Load() != 0 {
 		t.Errorf("%v; offline: %v; recovery point %d", err, p.Err(), p.Progress.RecoveryPoint.Load())
 	}
 	if _, err := p.AppendRecords(records("refused"), AppendOptions{AwaitsCommit: true}); !errors.Is(err, syscall.ENOSPC) {

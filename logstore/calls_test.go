@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 

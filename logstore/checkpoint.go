@@ -4,12 +4,12 @@ import (
 	"errors"
 	"sync"
 
-	"kaas/internal/base/contain"
-	"kaas/internal/base/vfs"
+	"kaas/internal/contain"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/locallog"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // checkpoint writes everything that lets the next recovery start late: index entries, epochs, then the recovery points.
@@ -20,7 +20,7 @@ func (s *Store) checkpoint() {
 	s.writeInnerSnapshots(0)
 	var mu sync.Mutex // guards dirty
 	dirty := map[*logDir]bool{}
-	paced(s.logs(), s.checkpointWithin(), func(l *locallog.Log) {
+	paced(s.logs(), s.checkpointWithin(), func(l *partition.Log) {
 		gone := failIfDirectoryIsGone(l) // the inventory then needs its end offset
 		changed, err := checkpointer.Advance(l)
 		if err != nil {
@@ -41,7 +41,7 @@ func (s *Store) checkpoint() {
 
 // writeCheckpoints replaces a directory's recovery point and log start files. starts overrides log start offsets that are
 // to become durable before they become visible; a partition in it that lies elsewhere is about to be moved here.
-func (s *Store) writeCheckpoints(d *logDir, starts map[*locallog.Log]int64) error {
+func (s *Store) writeCheckpoints(d *logDir, starts map[*partition.Log]int64) error {
 	defer contain.Fatal()
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()

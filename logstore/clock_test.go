@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"sync"
 
-	"kaas/internal/base/parallel"
-	"kaas/internal/base/vfs"
+	"kaas/internal/parallel"
 	"kaas/internal/storage/checkpointer"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

@@ -1,6 +1,6 @@
 package logstore
 
-import "kaas/internal/storage/compaction"
+import "kaas/logstore/compaction"
 
 func newCompactor(s *Store) *compaction.Compactor {
 	jobs := func(yield func(*compaction.Job) bool) {

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 // TestCrashAroundDeletion: whatever moment a crash takes while a topic is made, deleted and made again, the new topic never

@@ -3,7 +3,7 @@ package logstore
 import (
 	"errors"
 
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 )
 
 // A mirrored topic that is deleted and copied again has the same name and id as before. The commit

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 func TestDeletedRecordsStayOutOfAPartitionWithTheSameID(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 	"sync"
 	"testing"
 
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/trim"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/retention"
 )
 
 // TestDeletedBeforeItWasSynced: records that stand in the commit journal only are deleted by retention, and others commit after them
@@ -59,8 +59,8 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 	}
 	deleted := acked
 	h.partition("t", func(c *Config) { config(c); c.RetentionBytes = 0 })
-	retention := make(chan error, 1)
-	go func() { retention <- trim.Apply(&p.Log, h.s.nowMs()) }()
+	kept := make(chan error, 1)
+	go func() { kept <- retention.Apply(&p.Log, h.s.nowMs()) }()
 	<-atRename
 	testutil.Eventually(t, func() error { // the janitor may rename the roll's snapshot before this
 		if p.LogStartOffset() != int64(deleted) {
@@ -73,7 +73,7 @@ func TestDeletedBeforeItWasSynced(t *testing.T) {
 	}
 	clone, err := m.Clone(nil)
 	close(goOn)
-	if err := errors.Join(err, <-retention); err != nil {
+	if err := errors.Join(err, <-kept); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"/data/", "/data/t-0/"} {

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

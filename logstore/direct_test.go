@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 

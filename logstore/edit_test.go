@@ -9,8 +9,8 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/base/millis"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/locallog"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/partition"
 )
 
 // The size of a log and the memory of its segments follow the list through each kind of edit.
@@ -21,7 +21,7 @@ func TestEditsKeepTheSizeRight(t *testing.T) {
 	check := func(step string, segments int) {
 		t.Helper()
 		all := p.Segments().All
-		if got, want := p.SizeBytes(), locallog.SizeOf(all); got != want || len(all) != segments {
+		if got, want := p.SizeBytes(), partition.SizeOf(all); got != want || len(all) != segments {
 			t.Fatalf("after %s: %d segments with %d bytes count as %d; want %d segments",
 				step, len(all), want, got, segments)
 		}

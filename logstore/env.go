@@ -1,17 +1,17 @@
 package logstore
 
-import "kaas/internal/storage/locallog"
+import "kaas/logstore/partition"
 
 // newEnv collects what the logs need of the store. It is the last step of newStore.
-func (s *Store) newEnv() *locallog.Env {
-	return &locallog.Env{
+func (s *Store) newEnv() *partition.Env {
+	return &partition.Env{
 		Clock:          s.clock,
 		FS:             s.fs,
 		Logger:         s.logger,
 		Fence:          s.fence,
 		Bucket:         s.options.Remote,
 		Segments:       s.segments,
-		Memory:         locallog.NewMemory(&s.memory, s.clock),
+		Memory:         partition.NewMemory(&s.memory, s.clock),
 		Committer:      s.committer,
 		Janitor:        s.janitor,
 		Healer:         s.healer,
@@ -19,28 +19,28 @@ func (s *Store) newEnv() *locallog.Env {
 		Advanced:       s.advanced,
 		Failed:         s.failed,
 		CloseIdleFiles: s.letGo,
-		WriteOffsets: func(d *locallog.LogDir, starts map[*locallog.Log]int64) error {
+		WriteOffsets: func(d *partition.LogDir, starts map[*partition.Log]int64) error {
 			return s.writeCheckpoints(s.logDirs[d], starts)
 		},
 	}
 }
 
-func (s *Store) advanced(l *locallog.Log) {
+func (s *Store) advanced(l *partition.Log) {
 	if listener := s.options.Listener; listener != nil {
 		listener.Advanced(partitionOf(l))
 	}
 }
 
-func (s *Store) failed(l *locallog.Log, err error) {
+func (s *Store) failed(l *partition.Log, err error) {
 	if listener := s.options.Listener; listener != nil {
 		listener.Failed(partitionOf(l), err)
 	}
 }
 
 // logs returns the log of each partition.
-func (s *Store) logs() []*locallog.Log {
+func (s *Store) logs() []*partition.Log {
 	all := s.All()
-	logs := make([]*locallog.Log, len(all))
+	logs := make([]*partition.Log, len(all))
 	for i, p := range all {
 		logs[i] = &p.Log
 	}

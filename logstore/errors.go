@@ -3,8 +3,8 @@ package logstore
 import (
 	"errors"
 
-	"kaas/internal/storage/locallog"
 	"kaas/logstore/logfile"
+	"kaas/logstore/partition"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 	"kaas/logstore/validate"
@@ -27,13 +27,13 @@ var (
 	ErrUnverified             = producer.ErrUnverified
 	ErrCoordinatorFenced      = producer.ErrCoordinatorFenced
 	ErrNoProducerMemory       = producer.ErrNoMemory
-	ErrOffsetOutOfRange       = locallog.ErrOffsetOutOfRange
+	ErrOffsetOutOfRange       = partition.ErrOffsetOutOfRange
 	ErrStorage                = segment.ErrStorage
-	ErrStalled                = locallog.ErrStalled
-	ErrClosed                 = locallog.ErrClosed
+	ErrStalled                = partition.ErrStalled
+	ErrClosed                 = partition.ErrClosed
 	ErrLogDirNotFound         = errors.New("no such log directory")
 	ErrUnknownPartition       = errors.New("unknown partition")
-	ErrFencedLeaderEpoch      = locallog.ErrFencedLeaderEpoch
+	ErrFencedLeaderEpoch      = partition.ErrFencedLeaderEpoch
 	// ErrWouldBlock is returned with NoWait instead of a wait for the volume. Try again off the event loop.
 	ErrWouldBlock = logfile.ErrWouldBlock
 )

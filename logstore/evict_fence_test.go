@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 

@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/compaction"
-	"kaas/internal/storage/locallog"
+	"kaas/internal/vfs"
+	"kaas/logstore/compaction"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
+	"kaas/logstore/remotelog"
 )
 
 // tieredLog is the records "0", "1", … of producer 7, two to a segment. Record n is n seconds younger than record 0.
@@ -66,8 +66,8 @@ func (l *tieredLog) expect(start, localStart int64) {
 	}
 	expect(l.t, l.p, l.want[start:]...)
 	all := l.p.Segments().All
-	if files := filesMatching(l.t, l.s.fs, l.p.Path(), "*.log"); len(files) != len(all) || l.p.SizeBytes() != locallog.SizeOf(all) {
-		l.t.Fatalf("%d segments of %d bytes; the size is %d, the files are %v", len(all), locallog.SizeOf(all), l.p.SizeBytes(), files)
+	if files := filesMatching(l.t, l.s.fs, l.p.Path(), "*.log"); len(files) != len(all) || l.p.SizeBytes() != partition.SizeOf(all) {
+		l.t.Fatalf("%d segments of %d bytes; the size is %d, the files are %v", len(all), partition.SizeOf(all), l.p.SizeBytes(), files)
 	}
 	if n := l.b.pins.Load(); n != 0 {
 		l.t.Fatalf("%d blocks stay pinned", n)

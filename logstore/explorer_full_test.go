@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/commit"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
+	"kaas/logstore/commit"
 	"kaas/logstore/layout"
 )
 

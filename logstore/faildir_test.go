@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 // TestDirectoryThatFailsWhileServing: one of two volumes answers everything with an error. Its partitions are down, those of the other are

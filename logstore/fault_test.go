@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 var faultStride = flag.Int("fault.stride", testutil.Size(29, 7), "each so-manieth operation of the run fails; 1: each one, in a run of its own")

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/trim"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/retention"
 )
 
 // TestNobodyWaitsForRetentionOrCompaction: what they do to the file system hangs, one step after the other, and meanwhile records are
@@ -26,7 +26,7 @@ func TestNobodyWaitsForRetentionOrCompaction(t *testing.T) {
 		{"retention", func(op vfs.Op) bool {
 			return (op.Kind == vfs.OpRename || op.Kind == vfs.OpRemove || op.Kind == vfs.OpTruncate) && strings.Contains(op.Name, "/t-0/0") && !strings.HasSuffix(op.Name, layout.TemporarySuffix)
 		}, func(c *Config) { c.RetentionBytes, c.RetentionMs = 300, -1 }, func(p *Partition) {
-			if err := trim.Apply(&p.Log, p.store.nowMs()); err != nil {
+			if err := retention.Apply(&p.Log, p.store.nowMs()); err != nil {
 				t.Error(err)
 			}
 		}},

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 // A full copy-on-write file system such as btrfs refuses overwrites too, and may say so only at a sync.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 func TestStartOnAVolumeThatRefusesOverwrites(t *testing.T) {

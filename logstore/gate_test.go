@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/locallog"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
+	"kaas/logstore/partition"
 )
 
 // While writes to one of two volumes hang, nothing that an event loop or a shared worker calls waits for them.
@@ -40,7 +40,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 	put(t, p, records("before"))
 	frozen.Store(true)
 	var writers sync.WaitGroup
-	for range locallog.MaxBlockingAppends {
+	for range partition.MaxBlockingAppends {
 		writers.Go(func() {
 			if _, err := tryAppend(p, records("during"), AppendOptions{}); err != nil {
 				t.Error(err)
@@ -48,16 +48,16 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 		})
 	}
 	testutil.Eventually(t, func() error {
-		if n := p.Dir().BlockingAppends(); n < locallog.MaxBlockingAppends {
+		if n := p.Dir().BlockingAppends(); n < partition.MaxBlockingAppends {
 			return fmt.Errorf("%d appends have begun", n)
 		}
-		if locallog.ForTests(&p.Log).Append.TryLock() {
-			locallog.ForTests(&p.Log).Append.Unlock() // +checklocksforce: checklocks does not know TryLock
+		if partition.ForTests(&p.Log).Append.TryLock() {
+			partition.ForTests(&p.Log).Append.Unlock() // +checklocksforce: checklocks does not know TryLock
 			return errors.New("no append holds the lock")
 		}
 		return nil
 	})
-	skipped.Store(int64(locallog.OtherVolumesPatience))
+	skipped.Store(int64(partition.OtherVolumesPatience))
 
 	if _, err := tryAppend(p, records("refused"), AppendOptions{}); !errors.Is(err, ErrStalled) {
 		t.Errorf("one append too many: %v", err)
@@ -72,7 +72,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 		t.Errorf("epoch %d ends at %d", epoch, end)
 	}
 	committed := make(chan error, 1)
-	p.WhenCommitted(&Waiter{Offset: 1 + locallog.MaxBlockingAppends, Done: func(_ *Waiter, err error) { committed <- err }})
+	p.WhenCommitted(&Waiter{Offset: 1 + partition.MaxBlockingAppends, Done: func(_ *Waiter, err error) { committed <- err }})
 	mustHave(t, p, "before")
 	for range 3 {
 		r, err := tryAppend(healthy, records("beside"), AppendOptions{})
@@ -85,7 +85,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 
 	thaw()
 	writers.Wait()
-	if err := <-committed; err != nil || p.HighWatermark() != 1+locallog.MaxBlockingAppends {
+	if err := <-committed; err != nil || p.HighWatermark() != 1+partition.MaxBlockingAppends {
 		t.Errorf("after the thaw the high watermark is %d, %v", p.HighWatermark(), err)
 	}
 }

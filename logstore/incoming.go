@@ -7,14 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/base/contain"
 	"kaas/internal/base/uncached"
-	"kaas/internal/storage/commit"
+	"kaas/internal/contain"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/internal/takeover"
+	"kaas/logstore/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 	"kaas/logstore/registry"
+	"kaas/logstore/takeover"
 	"kaas/logstore/volume"
 )
 

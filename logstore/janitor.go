@@ -2,23 +2,23 @@ package logstore
 
 import (
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/locallog"
-	"kaas/internal/storage/trim"
 	"kaas/logstore/janitor"
+	"kaas/logstore/partition"
+	"kaas/logstore/retention"
 )
 
 // newJanitor is what is done in the background, and when.
-func newJanitor(s *Store) *janitor.Janitor[*locallog.Log] {
+func newJanitor(s *Store) *janitor.Janitor[*partition.Log] {
 	o := &s.options
-	return janitor.New(s.segments, janitor.Chores[*locallog.Log]{
-		WriteOut: func(l *locallog.Log) {
+	return janitor.New(s.segments, janitor.Chores[*partition.Log]{
+		WriteOut: func(l *partition.Log) {
 			if err := checkpointer.WriteSeals(l); err != nil {
 				l.Logger().Warn("cannot write the indexes of a sealed segment; retrying at the next checkpoint", "error", err)
 			}
 			s.compactor.Rolled(&partitionOf(l).Compaction)
 		},
 		Each:      pacedSeals,
-		MakeSpare: func(l *locallog.Log) { l.Files().MakeSpare() },
+		MakeSpare: func(l *partition.Log) { l.Files().MakeSpare() },
 		Remove:    s.segments.Reclaim.Remove,
 		DiskFull:  s.diskFull,
 		Reindexed: s.rewriteIndexes,
@@ -48,14 +48,14 @@ func (s *Store) ApplyRetention() {
 	}
 	nowMs, logs := s.nowMs(), s.logs()
 	for _, l := range logs {
-		if l.Config() != locallog.Unconfigured {
+		if l.Config() != partition.Unconfigured {
 			l.Producers().Expire(s.options.ProducerIDExpirationMs)
 		}
 	}
-	trim.Check(logs, nowMs, pacedSeals)
+	retention.Check(logs, nowMs, pacedSeals)
 	for _, p := range s.All() {
 		p.Tier.Check(nowMs)
-		trim.RecordLoss(&p.Log)
+		retention.RecordLoss(&p.Log)
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 

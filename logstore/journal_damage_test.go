@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )

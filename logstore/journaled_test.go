@@ -13,14 +13,14 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/commit"
-	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
+	"kaas/logstore/commit"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // journaled is a store whose commits go through a journal that is made already, and what its disk is asked for.
@@ -496,7 +496,7 @@ func TestNoSyncSucceedsAfterOneThatFailed(t *testing.T) {
 	put(t, p, records("in the journal"))
 	failing.Store(true)
 	for turn := range 2 {
-		if err := locallog.ForTests(&p.Log).End.Sync().Err; !errors.Is(err, syscall.EIO) || p.Synced() != 1 {
+		if err := partition.ForTests(&p.Log).End.Sync().Err; !errors.Is(err, syscall.EIO) || p.Synced() != 1 {
 			t.Fatalf("sync %d: %v, and %d records count as synced, want 1", turn, err, p.Synced())
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 )

@@ -1,8 +1,8 @@
 package logstore
 
 import (
-	"kaas/internal/base/contain"
-	"kaas/internal/base/limits"
+	"kaas/internal/contain"
+	"kaas/internal/limits"
 	"kaas/logstore/segment"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 )

@@ -9,11 +9,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/trim"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/retention"
 )
 
 // The segment goes with all its files, so only the handover shows that the log began earlier.
@@ -76,7 +76,7 @@ func lostStartFixture(t *testing.T, p *Partition) checkpoint.LostRange {
 	h.write(t, p, 42)
 	all := p.Segments().All
 	advanceStart(p, all[1].BaseOffset)
-	testutil.Must(t, trim.ApplyLogStart(&p.Log))
+	testutil.Must(t, retention.ApplyLogStart(&p.Log))
 	return checkpoint.LostRange{From: all[1].BaseOffset, To: all[2].BaseOffset}
 }
 

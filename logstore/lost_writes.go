@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"kaas/internal/base/uncached"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/segment"
 )

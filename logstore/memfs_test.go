@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // maxLeftDescriptors has room for the few clones and dev mode stores that outlive their tests.

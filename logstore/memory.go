@@ -1,8 +1,8 @@
 package logstore
 
 import (
-	"kaas/internal/base/budget"
-	"kaas/internal/storage/commit"
+	"kaas/internal/budget"
+	"kaas/logstore/commit"
 )
 
 // What the store needs outside its shares is sized by the memory limit.

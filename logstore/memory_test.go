@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/vfs"
+	"kaas/internal/budget"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/locallog"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // seventyProducers is a budget for 70 producers that are not packed, of which 60 may have an open transaction.
@@ -243,7 +243,7 @@ func TestCleanerFollowsItsShare(t *testing.T) {
 func TestIndexesFollowTheMemoryLimit(t *testing.T) {
 	t.Parallel()
 	h := start(t, inMemory(t), func(o *Options) {
-		o.Memory = &budget.Budget{LimitBytes: 16 * locallog.MemoryPerIndexEntryBytes}
+		o.Memory = &budget.Budget{LimitBytes: 16 * partition.MemoryPerIndexEntryBytes}
 	})
 	p := h.partition("t")
 	for n := range 500 {
@@ -265,7 +265,7 @@ func TestIndexesFollowTheMemoryLimit(t *testing.T) {
 func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 	t.Parallel()
 	h := start(t, inMemory(t), func(o *Options) {
-		o.Memory = &budget.Budget{LimitBytes: 4 * locallog.MemoryPerAbortedBytes}
+		o.Memory = &budget.Budget{LimitBytes: 4 * partition.MemoryPerAbortedBytes}
 	})
 	p := h.partition("t")
 	for n := range int32(200) {

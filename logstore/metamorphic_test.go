@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/producer"
 )
 

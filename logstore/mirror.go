@@ -1,22 +1,22 @@
 package logstore
 
 import (
-	"kaas/internal/storage/locallog"
-	"kaas/internal/storage/mirrored"
+	"kaas/logstore/mirrored"
+	"kaas/logstore/partition"
 )
 
 // Errors of mirrored partitions.
 var (
 	// ErrMirrored refuses a write to a partition that is not promoted.
-	ErrMirrored = locallog.ErrMirrored
+	ErrMirrored = partition.ErrMirrored
 	// ErrNotFollowing refuses a step of the copy in a partition that is no copy, or no longer one.
-	ErrNotFollowing = locallog.ErrNotFollowing
+	ErrNotFollowing = partition.ErrNotFollowing
 	// ErrHasRecords refuses to make a copy of a partition that has been written to.
-	ErrHasRecords = locallog.ErrHasRecords
+	ErrHasRecords = partition.ErrHasRecords
 	// ErrCopyOverlaps says that a batch of the source has offsets that the copy has used already.
 	ErrCopyOverlaps = mirrored.ErrOverlaps
 	// ErrEndMoved says that the log does not end where the caller saw it end, as after a recovery.
-	ErrEndMoved = locallog.ErrEndMoved
+	ErrEndMoved = partition.ErrEndMoved
 )
 
 // Mirrored returns the partition as the copy of one in another cluster.

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 // copyScript takes a copy through a skip to its promotion. It goes on from whatever a crash has

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/storage/locallog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
@@ -72,7 +72,7 @@ func (s *Store) delist(key checkpoint.Key) {
 
 // failIfDirectoryIsGone takes a partition offline whose directory was removed while it was written to. Its open
 // files would go on taking records that no start finds again.
-func failIfDirectoryIsGone(l *locallog.Log) bool {
+func failIfDirectoryIsGone(l *partition.Log) bool {
 	if l.DurableOffset() == l.Progress.RecoveryPoint.Load() || l.Err() != nil {
 		return false
 	}
@@ -176,7 +176,7 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 	p.TopicID = topicID
 	p.SetConfig(c)
 	if err := d.opener.Recreate(&p.Log, was); err != nil {
-		return nil, p.Wrap(locallog.StorageError(err))
+		return nil, p.Wrap(partition.StorageError(err))
 	}
 	s.mu.Lock()
 	s.publish(key, p)

@@ -3,8 +3,8 @@ package logstore
 import (
 	"fmt"
 
-	"kaas/internal/base/contain"
-	"kaas/internal/storage/locallog"
+	"kaas/internal/contain"
+	"kaas/logstore/partition"
 	"kaas/logstore/volume"
 )
 
@@ -70,11 +70,11 @@ func (s *Store) resumeMoves(unfinished []volume.Move) {
 // moveStore is a store as a move sees it. dirmove.Store has the contract.
 type moveStore struct{ store *Store }
 
-func (m moveStore) HoldCompaction(l *locallog.Log) (resume func()) {
+func (m moveStore) HoldCompaction(l *partition.Log) (resume func()) {
 	return m.store.compactor.Hold(&partitionOf(l).Compaction)
 }
 
-func (m moveStore) Moved(l *locallog.Log, from *locallog.LogDir) {
+func (m moveStore) Moved(l *partition.Log, from *partition.LogDir) {
 	s := m.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,7 +83,7 @@ func (m moveStore) Moved(l *locallog.Log, from *locallog.LogDir) {
 	s.logDirs[from].stale[l.Key()] = true
 }
 
-func (m moveStore) NotMoved(l *locallog.Log, to *locallog.LogDir) {
+func (m moveStore) NotMoved(l *partition.Log, to *partition.LogDir) {
 	s := m.store
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 func TestJitterStaysBelowSegmentMs(t *testing.T) {

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/storage/locallog"
-	"kaas/internal/storage/reopen"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/healer"
+	"kaas/logstore/partition"
+	"kaas/logstore/reopen"
 	"kaas/logstore/volume"
 )
 
@@ -18,8 +18,8 @@ const (
 	reopenMaxMs      = 30_000
 )
 
-func newHealer(pauseMs int64) *healer.Healer[*locallog.Log] {
-	try := func(l *locallog.Log) (again bool) {
+func newHealer(pauseMs int64) *healer.Healer[*partition.Log] {
+	try := func(l *partition.Log) (again bool) {
 		err := partitionOf(l).recoverInPlace()
 		if err == nil || errors.Is(err, ErrClosed) {
 			return false
@@ -27,14 +27,14 @@ func newHealer(pauseMs int64) *healer.Healer[*locallog.Log] {
 		l.Logger().Warn("partition still offline", "error", err)
 		return true
 	}
-	return healer.New(pauseMs, reopenMaxMs, try, (*locallog.Log).Offline)
+	return healer.New(pauseMs, reopenMaxMs, try, (*partition.Log).Offline)
 }
 
 // recoverInPlace is one attempt to bring an offline partition back.
 func (p *Partition) recoverInPlace() error {
 	s := p.store
 	s.compactor.Interrupt(&p.Compaction) // no other round begins while the log is offline
-	err := reopen.InPlace(&p.Log, func(d *locallog.LogDir) *reopen.Opener { return s.logDirs[d].opener })
+	err := reopen.InPlace(&p.Log, func(d *partition.LogDir) *reopen.Opener { return s.logDirs[d].opener })
 	if err != nil {
 		return err
 	}

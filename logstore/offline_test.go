@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/pace"
-	"kaas/internal/base/vfs"
+	"kaas/internal/clock"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
@@ -198,7 +198,7 @@ func TestReadersDoNotKeepAStickyError(t *testing.T) {
 	defer cancel()
 	for offset := range int64(2) {
 		readers.Go(func() {
-			for pace.Sleep(ctx, 10*time.Microsecond) {
+			for clock.Sleep(ctx, 10*time.Microsecond) {
 				s, err := readAt(l.p, offset, 1, true, ReadUncommitted)
 				if err != nil || s.Len == 0 {
 					t.Errorf("offset %d: %d bytes, %v", offset, s.Len, err)

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/contain"
+	"kaas/internal/budget"
+	"kaas/internal/contain"
 	"kaas/logstore/layout"
 )
 

@@ -6,13 +6,13 @@ import (
 
 	"kaas/internal/base/millis"
 	"kaas/internal/base/uncached"
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/commit"
-	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/policy"
-	"kaas/internal/storage/reopen"
 	"kaas/internal/storage/tail"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/commit"
+	"kaas/logstore/partition"
+	"kaas/logstore/reopen"
 	"kaas/logstore/volume"
 )
 
@@ -45,7 +45,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 		Tails:     tail.NewWriter(tail.Options{Memory: s.memory.Tails, Network: network}),
 	})
 	s.segments.SetPacer(d.Path, commits)
-	dir := &logDir{LogDir: locallog.NewLogDir(s.env, d, commits), path: d.Path, stale: map[checkpoint.Key]bool{}}
+	dir := &logDir{LogDir: partition.NewLogDir(s.env, d, commits), path: d.Path, stale: map[checkpoint.Key]bool{}}
 	dir.OnCephFS = vfs.OnCephFS(d.Path)
 	dir.PollsWriteBack = !network && vfs.SplitsSyncs(s.options.FS, d.Path)
 	dir.staleNames = !uncached.At(s.fs, d.Path).Local && !dir.OnCephFS
@@ -70,8 +70,8 @@ func (s *Store) checkpointWithin() time.Duration {
 }
 
 // paced runs work for each log, at the pace of its volume.
-func paced(all []*locallog.Log, within time.Duration, work func(*locallog.Log)) {
-	byDir := map[*locallog.LogDir][]*locallog.Log{}
+func paced(all []*partition.Log, within time.Duration, work func(*partition.Log)) {
+	byDir := map[*partition.LogDir][]*partition.Log{}
 	for _, l := range all {
 		d := l.Dir()
 		byDir[d] = append(byDir[d], l)
@@ -83,7 +83,7 @@ func paced(all []*locallog.Log, within time.Duration, work func(*locallog.Log)) 
 	dirs.Wait()
 }
 
-func pacedSeals(all []*locallog.Log, work func(*locallog.Log)) { paced(all, sealWithin, work) }
+func pacedSeals(all []*partition.Log, work func(*partition.Log)) { paced(all, sealWithin, work) }
 
 // SeveralVolumes says that the store's log directories are on more than one file system, or that one is on a network volume. Then
 // a goroutine that also has other work, such as an event loop, must append with NoWait.

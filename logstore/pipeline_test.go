@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/commit"
-	"kaas/internal/storage/locallog"
 	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
+	"kaas/logstore/commit"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // unmeasured stops the clock, so that the pipeline keeps its assumptions about the volume.
@@ -279,7 +279,7 @@ func exploreSplitSyncs(t *testing.T, x *explorer) {
 // asAfterLargeBatches sends the next commits to the log's own files. Real ones would make each
 // crash state slow to check.
 func (n *numbers) asAfterLargeBatches() {
-	appends := locallog.ForTests(&n.p.Log).Append
+	appends := partition.ForTests(&n.p.Log).Append
 	appends.Lock()
 	defer appends.Unlock()
 	for range 20 {

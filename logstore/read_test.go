@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

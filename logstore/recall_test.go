@@ -9,9 +9,9 @@ import (
 	"sync"
 	"testing"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/handover"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 // TestLargeFilesGoInSteps: whichever way a log is deleted, the store has let go of its file by then, so that it is cut down

@@ -8,13 +8,13 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"kaas/internal/base/parallel"
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/commit"
-	"kaas/internal/storage/reopen"
+	"kaas/internal/parallel"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/commit"
 	"kaas/logstore/journal"
 	"kaas/logstore/recovery"
+	"kaas/logstore/reopen"
 	"kaas/logstore/volume"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 	"kaas/internal/testkit/sharedwrites/atomic"
 	"kaas/internal/testkit/testutil"
 )

@@ -6,11 +6,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"kaas/internal/base/contain"
 	"kaas/internal/base/uncached"
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/commit"
+	"kaas/internal/contain"
 	"kaas/internal/storage/handover"
+	"kaas/internal/vfs"
+	"kaas/logstore/commit"
 )
 
 // releaseJournalWait is how long a release waits for room in the commit journal before it is given

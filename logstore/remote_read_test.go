@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/remote"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
+	"kaas/logstore/remote"
+	"kaas/logstore/remotelog"
 )
 
 // everyRead returns the answers to each kind of read at each offset and time.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"kaas/internal/storage/locallog"
-	"kaas/internal/storage/scrub"
+	"kaas/logstore/partition"
+	"kaas/logstore/scrub"
 )
 
 // Scrub verifies every closed segment once per interval, reading at most bytesPerSecond, until ctx
@@ -19,7 +19,7 @@ func (s *Store) Scrub(ctx context.Context, interval time.Duration, bytesPerSecon
 	scrubber := scrub.Scrubber{
 		Env:       s.env,
 		Logs:      s.logs,
-		Found:     func(l *locallog.Log) { partitionOf(l).scrubFoundDamage.Store(true) },
+		Found:     func(l *partition.Log) { partitionOf(l).scrubFoundDamage.Store(true) },
 		ReadBytes: &s.counters.ScrubReadBytes,
 		Passes:    &s.counters.ScrubPasses,
 	}

@@ -12,16 +12,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/vfs"
+	"kaas/internal/budget"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/locallog"
-	"kaas/internal/storage/reopen"
 	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
+	"kaas/logstore/reopen"
 	"kaas/logstore/segment"
 )
 
@@ -107,7 +107,7 @@ func TestTieringWithoutMemoryForSegments(t *testing.T) {
 	l.restart()
 	l.configure()
 	share := l.o.Memory.Segments
-	if tiers := l.p.Tier.Tiers(); tiers.LocalStartOffset != 9 || share.UsedBytes() != 3*locallog.RemoteSegmentBytes {
+	if tiers := l.p.Tier.Tiers(); tiers.LocalStartOffset != 9 || share.UsedBytes() != 3*partition.RemoteSegmentBytes {
 		t.Errorf("%+v take %d bytes", tiers, share.UsedBytes())
 	}
 	if _, err := l.p.DeleteRecords(9); err != nil || share.UsedBytes() != 0 {
@@ -193,7 +193,7 @@ func TestActiveSegmentsShareTheMemoryForAborted(t *testing.T) {
 func TestCleanerHoldsFewAbortedTransactions(t *testing.T) {
 	t.Parallel()
 	h := start(t, inMemory(t), func(o *Options) {
-		o.Memory = &budget.Budget{LimitBytes: 4 * locallog.MemoryPerAbortedBytes}
+		o.Memory = &budget.Budget{LimitBytes: 4 * partition.MemoryPerAbortedBytes}
 	})
 	p := h.partition("t", compacted, func(c *Config) { c.SegmentBytes = 1 << 30 })
 	filler := strings.Fields(strings.Repeat("filler=kept ", 1500))

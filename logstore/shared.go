@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/fence"
+	"kaas/internal/vfs"
 	"kaas/obs"
 )
 

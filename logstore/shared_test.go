@@ -17,12 +17,12 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/commit"
 	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/commit"
 	"kaas/logstore/layout"
 )
 

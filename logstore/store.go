@@ -11,27 +11,27 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/contain"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/commit"
-	"kaas/internal/storage/compaction"
-	"kaas/internal/storage/dirmove"
+	"kaas/internal/budget"
+	"kaas/internal/contain"
+	"kaas/internal/limits"
 	"kaas/internal/storage/fence"
-	"kaas/internal/storage/locallog"
-	"kaas/internal/storage/reopen"
-	"kaas/internal/storage/tier"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/cleaner"
+	"kaas/logstore/commit"
+	"kaas/logstore/compaction"
+	"kaas/logstore/dirmove"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/healer"
 	"kaas/logstore/janitor"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 	"kaas/logstore/probe"
 	"kaas/logstore/registry"
+	"kaas/logstore/reopen"
 	"kaas/logstore/segment"
+	"kaas/logstore/tier"
 	"kaas/logstore/volume"
 )
 
@@ -49,7 +49,7 @@ type Counters struct {
 	segment.LookupCounters
 	groupcommit.Counters
 	cleaner.Totals
-	locallog.ValidationCounters
+	partition.ValidationCounters
 	// Bytes scanned by recoveries, and bytes cut off torn tails.
 	RecoveredBytes, CutBytes atomic.Int64
 	Reopened                 atomic.Int64 // partitions that came back after their disk failed
@@ -66,15 +66,15 @@ type Store struct {
 	fs        vfs.FS
 	logger    *slog.Logger
 	clusterID string
-	clock     *locallog.Clock
-	env       *locallog.Env // what the logs need of these fields
+	clock     *partition.Clock
+	env       *partition.Env // what the logs need of these fields
 	dirs      []*logDir
-	logDirs   map[*locallog.LogDir]*logDir // immutable after openDirs
+	logDirs   map[*partition.LogDir]*logDir // immutable after openDirs
 	known     *volume.Known
 	committer *groupcommit.Committer
-	janitor   *janitor.Janitor[*locallog.Log]
+	janitor   *janitor.Janitor[*partition.Log]
 	compactor *compaction.Compactor
-	healer    *healer.Healer[*locallog.Log]
+	healer    *healer.Healer[*partition.Log]
 	mover     *dirmove.Mover
 	probes    probe.Set
 	deleting  sync.Map // *Partition → deletionStep
@@ -103,7 +103,7 @@ type Store struct {
 
 // logDir is one element of log.dirs, and what the store keeps in it.
 type logDir struct {
-	*locallog.LogDir
+	*partition.LogDir
 	path   string // Dir.Path
 	opener *reopen.Opener
 	// staleNames says that a lookup may miss what another machine has renamed into the directory.
@@ -178,8 +178,8 @@ func newStore(o Options) (*Store, error) {
 	}
 	setDefaults(&o)
 	s := &Store{options: o, logger: o.Logger, partitions: registry.New[*Partition](), broken: map[checkpoint.Key]*broken{}}
-	s.clock = locallog.NewClock(o.Clock, o.Uptime)
-	s.logDirs = map[*locallog.LogDir]*logDir{}
+	s.clock = partition.NewClock(o.Clock, o.Uptime)
+	s.logDirs = map[*partition.LogDir]*logDir{}
 	s.fs = s.shareErrors(o.FS)
 	s.segments = segment.NewEnv(s.fs, s.logger, s.clock.Steady, &s.counters.LookupCounters)
 	s.segments.CountDamagedIn(&s.counters.ScrubDamagedSegments)
@@ -452,7 +452,7 @@ func (s *Store) create(key checkpoint.Key, topicID [16]byte, c Config, in *logDi
 	p.TopicID = topicID
 	p.SetConfig(c)
 	if err := s.createLog(d, p); err != nil {
-		return nil, p.Wrap(locallog.StorageError(err))
+		return nil, p.Wrap(partition.StorageError(err))
 	}
 	s.mu.Lock()
 	s.publish(key, p) // counts it too

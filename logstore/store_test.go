@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/crc32c"
 	"kaas/internal/base/millis"
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/commit"
-	"kaas/internal/storage/locallog"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
+	"kaas/logstore/commit"
+	"kaas/logstore/partition"
 )
 
 var topicID = [16]byte{1, 2, 3}
@@ -125,7 +125,7 @@ func (h *harness) kill() {
 }
 
 // roll seals the active segment, and unlike retention asks for no commit.
-func roll(p *Partition, nowMs int64) error { return locallog.ForTests(&p.Log).Roll(nowMs) }
+func roll(p *Partition, nowMs int64) error { return partition.ForTests(&p.Log).Roll(nowMs) }
 
 // advanceStart is only the first step of a deletion.
 func advanceStart(p *Partition, offset int64) {

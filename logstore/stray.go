@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/commit"
 	"kaas/internal/storage/handover"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 	"kaas/logstore/volume"

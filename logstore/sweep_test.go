@@ -5,9 +5,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/locallog"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
+	"kaas/logstore/partition"
 )
 
 const sweptSegments = 3 * limits.IdleSegmentOpens
@@ -59,7 +59,7 @@ func TestSweepsResumeAfterAnObstacle(t *testing.T) {
 	// Each obstacle opens all sealed segments, and keeps them open for as long as wait runs.
 	for name, obstacle := range map[string]func(t *testing.T, p *Partition, wait func()){
 		"a write holds the partition": func(t *testing.T, p *Partition, wait func()) {
-			locks := locallog.ForTests(&p.Log)
+			locks := partition.ForTests(&p.Log)
 			locks.Volume.Lock()
 			defer locks.Volume.Unlock()
 			locks.Append.Lock()

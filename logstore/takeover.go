@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"kaas/logstore/internal/takeover"
+	"kaas/logstore/takeover"
 )
 
 // SealedDir is a log directory of an incarnation whose fence is sealed. It keeps part of its commit

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 

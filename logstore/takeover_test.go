@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/commit"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
+	"kaas/logstore/commit"
 	"kaas/logstore/layout"
 )
 

@@ -10,12 +10,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/remotelog"
 )
 
 // evictScripted evicts the sealed segments of a scripted log.

@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/locallog"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // mark ends a transaction as a coordinator does.
@@ -322,7 +322,7 @@ func TestFailedSyncOfAnEndIsKept(t *testing.T) {
 	put(t, p, produced(7, 0, 0, true, "x"))
 	endTxn(t, p, 7, 0, false)
 	failing.Store(true)
-	if err := locallog.ForTests(&p.Log).End.SyncSealed(p.Segments().Active()); !errors.Is(err, unix.EIO) {
+	if err := partition.ForTests(&p.Log).End.SyncSealed(p.Segments().Active()); !errors.Is(err, unix.EIO) {
 		t.Fatalf("the sync itself: %v", err)
 	}
 	if p.Commits().Commit(); !errors.Is(p.Err(), unix.EIO) {

@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

@@ -15,9 +15,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
-	"kaas/internal/storage/trim"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/retention"
 )
 
 // rawRecords is a batch with these bytes as its records, which it compresses for snappy.
@@ -137,7 +137,7 @@ func TestUntimedBatchesCountFromTheLastAppend(t *testing.T) {
 			for topic, kept := range wantKept {
 				p := h.partition(topic, hour)
 				resolveErr := p.Reader().ResolveAges(now+afterMs, p.Config().RetentionMs)
-				if err := errors.Join(resolveErr, trim.Apply(&p.Log, now+afterMs)); err != nil {
+				if err := errors.Join(resolveErr, retention.Apply(&p.Log, now+afterMs)); err != nil {
 					t.Fatal(err)
 				}
 				if got := p.LogStartOffset() == 0; got != (kept && afterMs < hourMs) {

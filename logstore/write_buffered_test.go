@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 func TestWriteBufferedSaysWhetherTheFilesAreComplete(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/base/cowmap"
+	"kaas/internal/cowmap"
 )
 
 // PartitionInfo is who leads a partition.

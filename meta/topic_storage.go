@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // TopicStorage says where a topic's partitions may be created in cluster mode.

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/pace"
+	"kaas/internal/budget"
+	"kaas/internal/clock"
 )
 
 // netHandshakeGraceAtLimit is netHandshakeGrace at max.connections. It is longer because that limit
@@ -111,7 +111,7 @@ func setSocketOptions(fd int, config *Config) error {
 // accept runs one listener until it is closed. Being out of descriptors or memory is waited for, never fatal.
 func (s *Server) accept(name string, listener *listener) {
 	defer s.acceptors.Done()
-	backoff := pace.Backoff{First: 5 * time.Millisecond, Max: time.Second}
+	backoff := clock.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	for {
 		socket, err := listener.AcceptTCP() // sets TCP_NODELAY
 		switch {

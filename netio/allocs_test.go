@@ -4,8 +4,8 @@ import (
 	"io"
 	"testing"
 
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/invariants"
+	"kaas/internal/bufpool"
+	"kaas/internal/invariants"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/budget"
+	"kaas/internal/bufpool"
 )
 
 // Pin keeps the bytes of a FileRange alive. Release is called exactly once: when the range has left, or when the

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 func TestListenBacklog(t *testing.T) {

@@ -3,7 +3,7 @@ package netio
 import (
 	"sync/atomic"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/delay"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/monotonic"
+	"kaas/internal/bufpool"
+	"kaas/internal/delay"
+	"kaas/internal/limits"
 )
 
 const (

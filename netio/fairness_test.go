@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -3,7 +3,7 @@ package netio
 import (
 	"time"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 // This file gives an arriving frame its buffer. Only the connection's owner runs it.

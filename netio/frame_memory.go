@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/skim"
+	"kaas/internal/budget"
+	"kaas/netio/skim"
 )
 
 // frameMemory divides the Requests share among frames.

@@ -3,8 +3,8 @@ package netio
 import (
 	"fmt"
 
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/skim"
+	"kaas/internal/bufpool"
+	"kaas/netio/skim"
 )
 
 // This file has the frames that exceed the planned size of the Requests share. A Produce borrows

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 func produceFrame(records []byte) []byte {

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 // testHandler calls functions; nil ones do nothing (a frame is released).

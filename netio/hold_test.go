@@ -3,7 +3,7 @@ package netio
 import (
 	"testing"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 func TestUnholdWakesTheLoopOnlyForBytesThatWait(t *testing.T) {

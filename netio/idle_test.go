@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -3,7 +3,7 @@ package netio
 import (
 	"encoding/binary"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 // Any goroutine may hold a connection, also while its loop has read the beginning of a frame.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/budget"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/testutil"
 )
 

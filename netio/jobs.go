@@ -1,6 +1,6 @@
 package netio
 
-import "kaas/internal/base/delay"
+import "kaas/internal/delay"
 
 // This file lets other goroutines hand work to a connection's event loop. The loop runs a
 // connection's jobs at the start of its turn, so the responses that they complete leave together.

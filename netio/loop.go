@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // netRestBytesPerLoop bounds the bytes that the paused connections of an event loop have read and not

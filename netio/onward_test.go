@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 // Inside an event of one connection the loop serves the events of others: of the same connection again, of one that is closed by

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // netSendBytesPerEvent bounds what one connection may send before the others of its loop have their turn.

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
+	"kaas/internal/bufpool"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // Every request that has arrived is handed over, however the peer ends. A producer with acks=0

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 // Unlimited is the value of a field of ConnectionLimits that sets no limit. It is Kafka's default.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/testutil"
 )
 

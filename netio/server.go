@@ -13,11 +13,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/loopback"
 	"kaas/internal/base/millis"
 	"kaas/internal/base/monotonic"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
+	"kaas/internal/loopback"
 )
 
 // Server serves all listeners.

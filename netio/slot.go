@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/invariants"
+	"kaas/internal/bufpool"
+	"kaas/internal/invariants"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 // socketMemory keeps the kernel's socket buffers near the Sockets share.

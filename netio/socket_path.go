@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 // A connection is distant if its round trip is long enough for windows to limit it. TCP's handshake

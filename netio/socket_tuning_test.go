@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/budget"
+	"kaas/internal/bufpool"
 	"kaas/internal/testkit/delaylink"
 	"kaas/internal/testkit/testutil"
 )

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 const (

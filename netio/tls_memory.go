@@ -5,7 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 
-	"kaas/internal/base/bufpool"
+	"kaas/internal/bufpool"
 )
 
 const (

@@ -2,7 +2,7 @@
 // metrics registry, and the health and readiness state behind /healthz and
 // /readyz.
 //
-// It is a leaf that every room may import. It does not open sockets (internal/server
+// It is a leaf that every room may import. It does not open sockets (server
 // serves the handlers) and keeps no global state: a logger, a Registry and a
 // Health are made once for a broker and handed down.
 //

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/perloop"
+	"kaas/internal/perloop"
 )
 
 // Durations is a Histogram for what happens at each request. It has no lock, and each event loop

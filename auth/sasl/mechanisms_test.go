@@ -11,8 +11,8 @@ import (
 	client "github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kaas/auth/scram"
-	"kaas/internal/base/limits"
-	"kaas/internal/security/jaas"
+	"kaas/internal/limits"
+	"kaas/meta/jaas"
 )
 
 var epoch = time.Unix(1000, 0)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"kaas/auth/scram"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/contain"
+	"kaas/internal/budget"
+	"kaas/internal/contain"
 )
 
 func TestLoginsInProgressAreCounted(t *testing.T) {

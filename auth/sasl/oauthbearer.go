@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kaas/auth/scram"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // TokenValidator checks bearer tokens.

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"kaas/auth/scram"
-	"kaas/internal/base/limits"
-	"kaas/internal/security/jaas"
+	"kaas/internal/limits"
+	"kaas/meta/jaas"
 )
 
 const plainLoginModule = "org.apache.kafka.common.security.plain.PlainLoginModule"

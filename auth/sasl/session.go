@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"kaas/auth/scram"
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 // API keys that a connection may send before it is authenticated.

@@ -8,8 +8,8 @@ import (
 
 	"kaas/auth"
 	"kaas/auth/scram"
-	"kaas/internal/base/contain"
-	"kaas/internal/base/limits"
+	"kaas/internal/contain"
+	"kaas/internal/limits"
 )
 
 // Result is the server's reaction to one message of a mechanism.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/loopback"
+	"kaas/internal/loopback"
 )
 
 // serving is a broker that answers each request by key; none is an end of the connection.

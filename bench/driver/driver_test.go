@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/loopback"
+	"kaas/internal/crc32c"
+	"kaas/internal/loopback"
 )
 
 // TestFetchChecks feeds the driver answers that it must not take.

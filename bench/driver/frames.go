@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 )
 
 // The frames that the generator sends are made before a run, so that sending

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 
 	"golang.org/x/sys/unix"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/service/clientconfig"
+	"kaas/auth/clientconfig"
 )
 
 // unansweredPatience is how long records of acks=0 may not come before they count as lost.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/service/clientconfig"
+	"kaas/auth/clientconfig"
 )
 
 // applyCommandConfig takes the brokers from the file unless a flag names them, and says which

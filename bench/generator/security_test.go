@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/service/clientconfig"
+	"kaas/auth/clientconfig"
 )
 
 // TestSecurity reads files as they are written for Kafka's own tools.

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/bench/driver"
-	"kaas/internal/base/childproc"
-	"kaas/internal/base/loopback"
+	"kaas/internal/childproc"
+	"kaas/internal/loopback"
 )
 
 // Process is a child under measurement. Everything is read from outside, so

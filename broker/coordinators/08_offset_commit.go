@@ -9,8 +9,8 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
-	"kaas/internal/base/offsetmark"
+	"kaas/coord/group"
+	"kaas/coord/offsetmark"
 	"kaas/meta"
 )
 

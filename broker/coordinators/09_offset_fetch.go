@@ -7,8 +7,8 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
-	"kaas/internal/base/offsetmark"
+	"kaas/coord/group"
+	"kaas/coord/offsetmark"
 )
 
 // OffsetFetch (key 9), v1 to v10. Kafka: KafkaApis.handleOffsetFetchRequest,

@@ -7,7 +7,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // JoinGroup (key 11), v0 to v9. Kafka: GroupMetadataManager.classicGroupJoin.

@@ -7,7 +7,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // Heartbeat (key 12), v0 to v4. Kafka: GroupMetadataManager.classicGroupHeartbeat.

@@ -7,7 +7,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // LeaveGroup (key 13), v0 to v5. Kafka: GroupMetadataManager.classicGroupLeave.

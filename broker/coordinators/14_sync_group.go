@@ -7,7 +7,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // SyncGroup (key 14), v0 to v5. Kafka: GroupMetadataManager.classicGroupSync.

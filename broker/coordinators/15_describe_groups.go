@@ -9,7 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // DescribeGroups (key 15), v0 to v6. Kafka: GroupMetadataManager.describeGroups.

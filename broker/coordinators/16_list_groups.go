@@ -9,7 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // ListGroups (key 16), v0 to v5. Kafka: GroupCoordinatorService.listGroups.

@@ -9,7 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/txn"
+	"kaas/coord/txn"
 )
 
 // InitProducerId (key 22), v0 to v5. Kafka: KafkaApis.handleInitProducerIdRequest,

@@ -7,9 +7,9 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
+	"kaas/coord/txn"
 	"kaas/internal/base/schematopic"
 	"kaas/meta"
-	"kaas/txn"
 )
 
 // AddPartitionsToTxn (key 24), v0 to v5. Kafka: KafkaApis.handleAddPartitionsToTxnRequest.

@@ -7,7 +7,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/txn"
+	"kaas/coord/txn"
 )
 
 // AddOffsetsToTxn (key 25), v0 to v4. Kafka: KafkaApis.handleAddOffsetsToTxnRequest.

@@ -7,7 +7,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/txn"
+	"kaas/coord/txn"
 )
 
 // EndTxn (key 26), v0 to v5. Kafka: KafkaApis.handleEndTxnRequest.

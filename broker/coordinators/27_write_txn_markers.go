@@ -5,10 +5,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/broker/errcode"
 	"kaas/codec"
-	"kaas/internal/base/limits"
-	"kaas/internal/service/errcode"
-	"kaas/txn"
+	"kaas/coord/txn"
+	"kaas/internal/limits"
 )
 
 // WriteTxnMarkers (key 27), v1 and v2. Kafka: KafkaApis.handleWriteTxnMarkersRequest.

@@ -9,7 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // TxnOffsetCommit (key 28), v0 to v6. Kafka: KafkaApis.handleTxnOffsetCommitRequest,

@@ -7,7 +7,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // DeleteGroups (key 42), v0 to v3. Kafka: GroupMetadataManager.deleteGroups.

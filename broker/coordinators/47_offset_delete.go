@@ -9,7 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // OffsetDelete (key 47), v0. Kafka: OffsetMetadataManager.deleteOffsets.

@@ -9,7 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/txn"
+	"kaas/coord/txn"
 )
 
 // DescribeTransactions (key 65), v0. Kafka: KafkaApis.handleDescribeTransactionsRequest.

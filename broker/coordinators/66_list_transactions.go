@@ -12,9 +12,9 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/internal/base/boundedregex"
-	"kaas/internal/base/limits"
-	"kaas/txn"
+	"kaas/coord/txn"
+	"kaas/internal/boundedregex"
+	"kaas/internal/limits"
 )
 
 // ListTransactions (key 66), v0 to v2. Kafka: KafkaApis.handleListTransactionsRequest.

@@ -9,7 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // ConsumerGroupHeartbeat (key 68), v0 and v1. Kafka:

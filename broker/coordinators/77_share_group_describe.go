@@ -9,7 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // ShareGroupDescribe (key 77), v1 (KIP-932).

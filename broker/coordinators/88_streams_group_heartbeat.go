@@ -7,7 +7,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // StreamsGroupHeartbeat (key 88), v0 and v1 (KIP-1071).

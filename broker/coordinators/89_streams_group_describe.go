@@ -9,7 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // topologyDescriptionNotStored is the status of a group for which no description was stored.

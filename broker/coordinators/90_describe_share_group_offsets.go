@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/broker/lag"
 	"kaas/codec"
+	"kaas/codec/offsetgap"
 	"kaas/coord"
-	"kaas/group"
-	"kaas/internal/base/contain"
-	"kaas/internal/base/offsetgap"
-	"kaas/internal/service/lag"
-	"kaas/internal/share/sharestate"
+	"kaas/coord/group"
+	"kaas/coord/share"
+	"kaas/internal/contain"
 )
 
 // DescribeShareGroupOffsets (key 90), v0 and v1 (KIP-932).
@@ -95,7 +95,7 @@ func (c *Coordinators) namedShareTopics(r *codec.Request, asked []kmsg.DescribeS
 func newShareOffsetsTopic(r *codec.Request, asked kmsg.AssignmentTopicPartition, err *kerr.Error) shareOffsetsTopic {
 	topic := shareOffsetsTopic{Topic: asked.Topic, TopicID: asked.TopicID}
 	for _, number := range asked.Partitions {
-		p := shareOffsetsPartition{Partition: number, StartOffset: sharestate.NoOffset, Lag: lag.Unknown}
+		p := shareOffsetsPartition{Partition: number, StartOffset: share.NoOffset, Lag: lag.Unknown}
 		if err != nil {
 			p.ErrorCode = err.Code
 		}
@@ -109,9 +109,9 @@ func newShareOffsetsTopic(r *codec.Request, asked kmsg.AssignmentTopicPartition,
 
 // shareOffset is a share partition with its places in the response, of which a request may ask for several.
 type shareOffset struct {
-	key     sharestate.Key
+	key     share.Key
 	answers []*shareOffsetsPartition
-	state   sharestate.State
+	state   share.State
 	err     *kerr.Error
 }
 
@@ -121,7 +121,7 @@ func (c *Coordinators) readShareOffsets(r *codec.Request, response *kmsg.Describ
 		r.Respond(response)
 		return
 	}
-	offsets := map[sharestate.Key]*shareOffset{}
+	offsets := map[share.Key]*shareOffset{}
 	for _, g := range response.Groups {
 		for _, topic := range g.Topics {
 			known := c.topics.TopicByID(topic.TopicID)
@@ -130,7 +130,7 @@ func (c *Coordinators) readShareOffsets(r *codec.Request, response *kmsg.Describ
 				if known == nil || g.GroupID == "" || p.Partition < 0 || int(p.Partition) >= known.Partitions() {
 					continue
 				}
-				key := sharestate.Key{Group: g.GroupID, TopicID: topic.TopicID, Partition: p.Partition}
+				key := share.Key{Group: g.GroupID, TopicID: topic.TopicID, Partition: p.Partition}
 				if offsets[key] == nil {
 					offsets[key] = &shareOffset{key: key}
 				}
@@ -140,13 +140,13 @@ func (c *Coordinators) readShareOffsets(r *codec.Request, response *kmsg.Describ
 	}
 	all := newGather(len(offsets), func() { c.answerShareOffsets(r, response, offsets) })
 	for key, o := range offsets {
-		c.ShareState().Summary(key, func(state sharestate.State, err *kerr.Error) {
+		c.ShareState().Summary(key, func(state share.State, err *kerr.Error) {
 			all.part(func() { o.state, o.err = state, err })
 		})
 	}
 }
 
-func (c *Coordinators) answerShareOffsets(r *codec.Request, response *kmsg.DescribeShareGroupOffsetsResponse, offsets map[sharestate.Key]*shareOffset) {
+func (c *Coordinators) answerShareOffsets(r *codec.Request, response *kmsg.DescribeShareGroupOffsetsResponse, offsets map[share.Key]*shareOffset) {
 	defer r.Guard().Recover(c.logger)
 	var started []*shareOffset
 	var positions []lag.Position
@@ -161,7 +161,7 @@ func (c *Coordinators) answerShareOffsets(r *codec.Request, response *kmsg.Descr
 			for _, p := range o.answers {
 				p.StartOffset, p.LeaderEpoch = o.state.StartOffset, o.state.LeaderEpoch
 			}
-			if r.Version >= 1 && o.state.StartOffset != sharestate.NoOffset && o.state.CompleteCount >= 0 {
+			if r.Version >= 1 && o.state.StartOffset != share.NoOffset && o.state.CompleteCount >= 0 {
 				// With a position beyond the end, the leader reads no batch for its age.
 				started, positions = append(started, o), append(positions, lag.Position{TopicID: key.TopicID, Partition: key.Partition, Offset: math.MaxInt64})
 			}

@@ -5,12 +5,12 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kaas/cluster/assignment"
 	"kaas/coord"
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
-	"kaas/internal/service/shardlog"
+	"kaas/coord/shardlog"
 	"kaas/logstore"
 	"kaas/meta"
+	"kaas/netio/peer"
 	"kaas/obs"
 )
 

@@ -6,10 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/coord"
-	"kaas/internal/base/contain"
-	"kaas/internal/cluster/peer"
+	"kaas/coord/txn"
+	"kaas/internal/contain"
 	"kaas/meta"
-	"kaas/txn"
+	"kaas/netio/peer"
 )
 
 // enlist is Enlist in a cluster. One connection carries all calls to a broker, which keeps their order.

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"testing"
 
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
-	"kaas/internal/share/sharestate"
+	"kaas/cluster/assignment"
+	"kaas/coord/share"
+	"kaas/coord/txn"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
-	"kaas/txn"
+	"kaas/netio/peer"
 )
 
 // Each request of a peer gets one response that its sender can read.
@@ -22,7 +22,7 @@ func FuzzPeerRequest(f *testing.F) {
 	f.Add(uint8(enlist), encodeEnlist(txn.AddRequest{
 		TransactionalID: "id", ProducerID: testProducerID, Partitions: []TopicPartition{{Topic: "orders"}},
 	}, true))
-	f.Add(uint8(shareState), (&sharestate.Request{Op: sharestate.OpWrite}).Marshal())
+	f.Add(uint8(shareState), (&share.Request{Op: share.OpWrite}).Marshal())
 	f.Add(uint8(hold), []byte{1})
 	f.Fuzz(func(t *testing.T, method uint8, request []byte) {
 		k := &testCluster{t: t, log: assignment.NewMemory("cluster")}
@@ -44,7 +44,7 @@ func FuzzPeerRequest(f *testing.F) {
 		case shareState:
 			k.addTopic(meta.ShareGroupStateTopic, b)
 			if response, err := testutil.AskHandler(t, c.serveShareState, request); err == nil {
-				testutil.Must(t, new(sharestate.State).Unmarshal(response[2:]))
+				testutil.Must(t, new(share.State).Unmarshal(response[2:]))
 			}
 		case hold:
 			if _, err := testutil.AskHandler(t, c.serveHold, request); (err == nil) != (len(request) > 0) {

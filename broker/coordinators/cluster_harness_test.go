@@ -13,16 +13,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/cluster/assignment"
 	"kaas/codec/batch"
 	"kaas/coord"
-	"kaas/internal/base/vfs"
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
+	"kaas/coord/txn"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
-	"kaas/txn"
+	"kaas/netio/peer"
 )
 
 // testCluster is the coordinators of three brokers, with real connections between them. Each topic has

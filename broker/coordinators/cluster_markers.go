@@ -5,12 +5,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
-	"kaas/internal/service/errcode"
+	"kaas/broker/errcode"
+	"kaas/cluster/assignment"
+	"kaas/coord/txn"
 	"kaas/logstore"
 	"kaas/meta"
-	"kaas/txn"
+	"kaas/netio/peer"
 )
 
 // A marker that is wrongly counted as written leaves a transaction open for ever. A marker of

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
-	"kaas/txn"
+	"kaas/coord/txn"
 )
 
 // The bodies of requests between brokers, in the primitive types of Kafka's protocol. A reader ignores

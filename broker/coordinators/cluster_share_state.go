@@ -6,17 +6,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/contain"
-	"kaas/internal/base/limits"
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
-	"kaas/internal/share/sharestate"
+	"kaas/cluster/assignment"
+	"kaas/coord/share"
+	"kaas/internal/contain"
+	"kaas/internal/limits"
 	"kaas/meta"
+	"kaas/netio/peer"
 )
 
 // sendShareState goes by the assignment. A request that has failed is never handled after its retry: package
 // peer sees to that for one broker, and a deposed coordinator cannot commit.
-func (c *cluster) sendShareState(topic Topic, shard int32, r *sharestate.Request, done func(sharestate.State, *kerr.Error)) {
+func (c *cluster) sendShareState(topic Topic, shard int32, r *share.Request, done func(share.State, *kerr.Error)) {
 	assigned := c.Log.Current()
 	p, _ := assigned.Partition(topic.ID(), shard)
 	if p.Holder == c.Self {
@@ -24,7 +24,7 @@ func (c *cluster) sendShareState(topic Topic, shard int32, r *sharestate.Request
 		return
 	}
 	c.send(assigned.Incarnations[p.Holder], peer.ShareState, r.Marshal(), func(response []byte, err error) {
-		var state sharestate.State
+		var state share.State
 		reader := kbin.Reader{Src: response}
 		code := reader.Int16()
 		if err == nil {
@@ -32,7 +32,7 @@ func (c *cluster) sendShareState(topic Topic, shard int32, r *sharestate.Request
 		}
 		if err != nil {
 			c.coordinators.logger.Debug("a request to a share coordinator failed", "error", err)
-			state, code = sharestate.State{}, kerr.CoordinatorNotAvailable.Code
+			state, code = share.State{}, kerr.CoordinatorNotAvailable.Code
 		}
 		defer contain.Fatal() // done cannot run twice
 		done(state, kerr.TypedErrorForCode(code))
@@ -41,33 +41,33 @@ func (c *cluster) sendShareState(topic Topic, shard int32, r *sharestate.Request
 
 // serveShareState never forwards: the sender tries again with a newer assignment.
 func (c *cluster) serveShareState(body []byte, respond func([]byte, error)) {
-	shares, r := c.coordinators.shares, new(sharestate.Request)
+	shares, r := c.coordinators.shares, new(share.Request)
 	if err := r.Unmarshal(body); err != nil {
 		respond(nil, err)
 		return
 	}
-	done := func(state sharestate.State, err *kerr.Error) {
+	done := func(state share.State, err *kerr.Error) {
 		var code int16
 		if err != nil {
 			code = err.Code
 		}
 		respond(append(kbin.AppendInt16(nil, code), state.Marshal()...), nil)
 	}
-	if r.Op == sharestate.OpReplaced {
+	if r.Op == share.OpReplaced {
 		shares.client.Replaced(r.Key)
-		done(sharestate.State{}, nil)
+		done(share.State{}, nil)
 	} else if shard, ok := shares.shards.partitionOf(r.Key.String()); ok {
 		shares.submit(shard.Partition, r, done)
 	} else {
-		done(sharestate.State{}, kerr.CoordinatorNotAvailable)
+		done(share.State{}, kerr.CoordinatorNotAvailable)
 	}
 }
 
 // tellShareLeader ignores a failure, because the next write of that leader is fenced.
-func (c *cluster) tellShareLeader(key sharestate.Key, done func()) {
+func (c *cluster) tellShareLeader(key share.Key, done func()) {
 	assigned := c.Log.Current()
 	if p, ok := assigned.Partition(key.TopicID, key.Partition); ok && p.Holder != c.Self {
-		r := sharestate.Request{Op: sharestate.OpReplaced, Key: key}
+		r := share.Request{Op: share.OpReplaced, Key: key}
 		c.send(assigned.Incarnations[p.Holder], peer.ShareState, r.Marshal(), func([]byte, error) {
 			defer contain.Fatal() // done cannot run twice
 			done()
@@ -77,7 +77,7 @@ func (c *cluster) tellShareLeader(key sharestate.Key, done func()) {
 	done()
 }
 
-func (c *cluster) confirmShareLeader(key sharestate.Key, leaderEpoch int32, done func(bool)) {
+func (c *cluster) confirmShareLeader(key share.Key, leaderEpoch int32, done func(bool)) {
 	if !c.coordinators.submitWork(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), limits.PeerTimeout)
 		defer cancel()

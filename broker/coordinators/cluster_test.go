@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
+	"kaas/cluster/assignment"
+	"kaas/coord/txn"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
-	"kaas/txn"
+	"kaas/netio/peer"
 )
 
 func TestTransactionAcrossBrokers(t *testing.T) {

@@ -3,7 +3,7 @@ package coordinators
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/cluster/assignment"
+	"kaas/cluster/assignment"
 	"kaas/logstore"
 	"kaas/meta"
 )

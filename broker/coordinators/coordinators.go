@@ -10,17 +10,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/broker/lag"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
-	"kaas/internal/service/lag"
+	"kaas/coord/group"
+	"kaas/coord/txn"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
-	"kaas/txn"
 )
 
 // Topic is one topic of the cluster, at one moment.

@@ -14,7 +14,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // groupStopMs: how long a stopping broker waits for the commit of what its coordinators have appended.

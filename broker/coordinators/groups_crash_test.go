@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/coord"
-	"kaas/group"
-	"kaas/internal/base/vfs"
-	"kaas/internal/service/shardlog"
+	"kaas/coord/group"
+	"kaas/coord/shardlog"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/cluster/peer"
+	"kaas/internal/limits"
+	"kaas/netio/peer"
 )
 
 // HoldTransactions keeps the transaction coordinators of all brokers from appending, until release is called

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 )
 

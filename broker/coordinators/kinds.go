@@ -12,10 +12,10 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
+	"kaas/coord/txn"
 	"kaas/meta"
 	"kaas/obs"
-	"kaas/txn"
 )
 
 // addKinds fills the table of coordinators. A kind may send events to those above it, so Close

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
 	"kaas/internal/base/streamstask"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"kaas/coord"
-	"kaas/group"
+	"kaas/coord/group"
+	"kaas/coord/txn"
 	"kaas/obs"
-	"kaas/txn"
 )
 
 const (

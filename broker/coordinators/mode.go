@@ -4,13 +4,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/coord"
-	"kaas/group"
-	"kaas/internal/base/limits"
-	"kaas/internal/service/shardlog"
-	"kaas/internal/share/sharestate"
+	"kaas/coord/group"
+	"kaas/coord/shardlog"
+	"kaas/coord/share"
+	"kaas/coord/txn"
+	"kaas/internal/limits"
 	"kaas/logstore"
 	"kaas/meta"
-	"kaas/txn"
 )
 
 // mode is what differs between one broker (alone) and a cluster (cluster.go): where the other end of a
@@ -34,10 +34,10 @@ type mode interface {
 	topicsLoaded()
 	// deleted reports whether the assignment has a topic as deleted for good.
 	deleted(meta.UUID) bool
-	// These are the parts of sharestate.Transport that may need another broker.
-	sendShareState(topic Topic, shard int32, r *sharestate.Request, done func(sharestate.State, *kerr.Error))
-	tellShareLeader(key sharestate.Key, done func())
-	confirmShareLeader(key sharestate.Key, leaderEpoch int32, done func(newest bool))
+	// These are the parts of share.Transport that may need another broker.
+	sendShareState(topic Topic, shard int32, r *share.Request, done func(share.State, *kerr.Error))
+	tellShareLeader(key share.Key, done func())
+	confirmShareLeader(key share.Key, leaderEpoch int32, done func(newest bool))
 }
 
 // alone is the mode of a standalone broker, which leads every partition and coordinates every key.

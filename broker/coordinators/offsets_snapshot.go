@@ -3,7 +3,7 @@ package coordinators
 import (
 	"time"
 
-	"kaas/group"
+	"kaas/coord/group"
 )
 
 // CommittedOffsets copies the offsets of the groups that this broker coordinates, in no order. Shards that

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"kaas/codec"
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 func TestOnlyAFloodWaitsForProducerIDs(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/cluster/assignment"
+	"kaas/cluster/assignment"
 	"kaas/logstore"
 	"kaas/meta"
 )

@@ -3,9 +3,9 @@ package coordinators
 import (
 	"testing"
 
-	"kaas/internal/cluster/assignment"
+	"kaas/cluster/assignment"
+	"kaas/coord/txn"
 	"kaas/internal/testkit/testutil"
-	"kaas/txn"
 )
 
 func TestMarkerIsSavedForTheTrashOfADeadBroker(t *testing.T) {

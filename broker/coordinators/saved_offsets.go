@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"kaas/coord"
-	"kaas/group"
-	"kaas/internal/base/pace"
+	"kaas/coord/group"
+	"kaas/internal/clock"
 	"kaas/meta"
 )
 
@@ -68,7 +68,7 @@ func (c *Coordinators) awaitTransactions(ctx context.Context, shards []int32, to
 		if err != nil || !pending.Load() {
 			return err
 		}
-		if !pace.Sleep(ctx, pendingOffsetsPoll) {
+		if !clock.Sleep(ctx, pendingOffsetsPoll) {
 			return ctx.Err()
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/coord"
-	"kaas/group"
-	"kaas/internal/share/sharestate"
+	"kaas/coord/group"
+	"kaas/coord/share"
 )
 
 func (c *Coordinators) shareGroupConfig() group.ShareConfig {
@@ -33,16 +33,16 @@ func (c *Coordinators) shareGroupConfig() group.ShareConfig {
 // the partitions that have none, and those whose coordinator does not answer in time.
 func (c *Coordinators) fillShareProgress(groups []group.Progress) {
 	var offsets []*group.PartitionOffset
-	var keys []sharestate.Key
+	var keys []share.Key
 	for _, g := range groups {
 		for i := 0; g.Protocol == "share" && i < len(g.Offsets); i++ {
 			offsets = append(offsets, &g.Offsets[i])
-			keys = append(keys, sharestate.Key{Group: g.ID, TopicID: g.Offsets[i].TopicID, Partition: g.Offsets[i].Partition})
+			keys = append(keys, share.Key{Group: g.ID, TopicID: g.Offsets[i].TopicID, Partition: g.Offsets[i].Partition})
 		}
 	}
 	answers := make(chan func(), len(keys)) // a late answer does not block
 	for i, key := range keys {
-		c.ShareState().Summary(key, func(state sharestate.State, err *kerr.Error) {
+		c.ShareState().Summary(key, func(state share.State, err *kerr.Error) {
 			answers <- func() {
 				if err == nil {
 					first := state.FirstUnfinished()

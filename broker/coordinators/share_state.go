@@ -14,9 +14,9 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/coord"
-	"kaas/internal/base/contain"
+	"kaas/coord/share"
 	"kaas/internal/base/millis"
-	"kaas/internal/share/sharestate"
+	"kaas/internal/contain"
 	"kaas/logstore"
 	"kaas/meta"
 )
@@ -24,8 +24,8 @@ import (
 // shareState connects the Store of this broker to the share coordinators.
 type shareState struct {
 	c      *Coordinators
-	client *sharestate.Client
-	shards coordinator[*sharestate.Machine]
+	client *share.Client
+	shards coordinator[*share.Machine]
 	// creating is set while the topic is being created.
 	creating atomic.Bool
 	// deletedTopics is the argument of DropDeletedTopics, for shards that load later.
@@ -39,13 +39,13 @@ type shareState struct {
 }
 
 // ShareState is the durable state of share partitions, wherever their coordinators are.
-func (c *Coordinators) ShareState() sharestate.Store { return c.shares.client }
+func (c *Coordinators) ShareState() share.Store { return c.shares.client }
 
 func (c *Coordinators) addShareKind() {
 	s := &shareState{c: c}
-	s.client = sharestate.NewClient(s, millis.Duration(c.config.ShareCoordinatorWriteTimeoutMs))
+	s.client = share.NewClient(s, millis.Duration(c.config.ShareCoordinatorWriteTimeoutMs))
 	s.shards = addKind(c, s.newMachine, &kind{
-		name: "share", topic: meta.ShareGroupStateTopic, keyType: coordinatorShare, errorCode: sharestate.ErrorCode, checkKey: c.checkShareKey,
+		name: "share", topic: meta.ShareGroupStateTopic, keyType: coordinatorShare, errorCode: share.ErrorCode, checkKey: c.checkShareKey,
 	})
 	s.shards.runtime, c.shares = shareRuntime{s.shards.Runtime, s}, s
 }
@@ -70,10 +70,10 @@ func (c *Coordinators) checkShareKey(r *codec.Request, key string) *kerr.Error {
 	return nil
 }
 
-func (s *shareState) newMachine(shard int32) *sharestate.Machine {
+func (s *shareState) newMachine(shard int32) *share.Machine {
 	stored, _ := s.shards.logs.Load(shard)
 	log, _ := stored.(*logstore.Partition) // nil only if the load is cancelled already
-	return sharestate.NewMachine(sharestate.Config{
+	return share.NewMachine(share.Config{
 		UpdatesPerSnapshot: s.c.config.ShareCoordinatorSnapshotUpdateRecordsPerSnapshot,
 		PruneIntervalMs:    int64(s.c.config.ShareCoordinatorStateTopicPruneIntervalMs),
 		Log:                prunedLog{s, log},
@@ -94,8 +94,8 @@ func (c *Coordinators) TopicDestroyed(id meta.UUID) {
 
 func (s *shareState) dropTopics(deleted func([16]byte) bool) {
 	for _, shard := range s.shards.Shards() {
-		s.shards.Post(shard, coord.Event[*sharestate.Machine]{
-			Run: func(m *sharestate.Machine, t *coord.Turn) { m.DropTopics(t, deleted) },
+		s.shards.Post(shard, coord.Event[*share.Machine]{
+			Run: func(m *share.Machine, t *coord.Turn) { m.DropTopics(t, deleted) },
 			Refused: func(err error) {
 				if !errors.Is(err, coord.ErrNotCoordinator) { // else the next load looks for them
 					s.c.logger.Warn("a share coordinator was not notified of deleted topics, and keeps their state", "shard", shard, "error", err)
@@ -105,8 +105,8 @@ func (s *shareState) dropTopics(deleted func([16]byte) bool) {
 	}
 }
 
-// Send implements sharestate.Transport.
-func (s *shareState) Send(r *sharestate.Request, done func(sharestate.State, *kerr.Error)) {
+// Send implements share.Transport.
+func (s *shareState) Send(r *share.Request, done func(share.State, *kerr.Error)) {
 	topic := s.c.topics.Topic(meta.ShareGroupStateTopic)
 	if topic != nil {
 		s.c.mode.sendShareState(topic, coord.PartitionFor(r.Key.String(), int32(topic.Partitions())), r, done)
@@ -118,42 +118,42 @@ func (s *shareState) Send(r *sharestate.Request, done func(sharestate.State, *ke
 	}) {
 		s.creating.Store(false)
 	}
-	done(sharestate.State{}, kerr.CoordinatorNotAvailable)
+	done(share.State{}, kerr.CoordinatorNotAvailable)
 }
 
-func (s *shareState) submit(shard int32, r *sharestate.Request, resume func(sharestate.State, *kerr.Error)) {
-	done := func(state sharestate.State, err *kerr.Error) {
+func (s *shareState) submit(shard int32, r *share.Request, resume func(share.State, *kerr.Error)) {
+	done := func(state share.State, err *kerr.Error) {
 		defer contain.Fatal() // the caller goes on here with its own locks, which no reload releases
 		resume(state, err)
 	}
-	s.shards.Submit(shard, coord.Event[*sharestate.Machine]{
+	s.shards.Submit(shard, coord.Event[*share.Machine]{
 		Key:     r.Key.Group,
-		Run:     func(m *sharestate.Machine, t *coord.Turn) { m.Handle(t, r, coord.Once2(t, done)) },
-		Refused: func(error) { done(sharestate.State{}, kerr.CoordinatorNotAvailable) },
+		Run:     func(m *share.Machine, t *coord.Turn) { m.Handle(t, r, coord.Once2(t, done)) },
+		Refused: func(error) { done(share.State{}, kerr.CoordinatorNotAvailable) },
 	})
 }
 
-// Exists implements sharestate.Transport.
-func (s *shareState) Exists(key sharestate.Key) bool {
+// Exists implements share.Transport.
+func (s *shareState) Exists(key share.Key) bool {
 	topic := s.c.topics.TopicByID(key.TopicID)
 	return topic != nil && key.Partition >= 0 && int(key.Partition) < topic.Partitions()
 }
 
-// TellLeader implements sharestate.Transport.
-func (s *shareState) TellLeader(key sharestate.Key, done func()) { s.c.mode.tellShareLeader(key, done) }
+// TellLeader implements share.Transport.
+func (s *shareState) TellLeader(key share.Key, done func()) { s.c.mode.tellShareLeader(key, done) }
 
-// ConfirmLeader implements sharestate.Transport.
-func (s *shareState) ConfirmLeader(key sharestate.Key, leaderEpoch int32, done func(bool)) {
+// ConfirmLeader implements share.Transport.
+func (s *shareState) ConfirmLeader(key share.Key, leaderEpoch int32, done func(bool)) {
 	s.c.mode.confirmShareLeader(key, leaderEpoch, done)
 }
 
-func (a alone) sendShareState(_ Topic, shard int32, r *sharestate.Request, done func(sharestate.State, *kerr.Error)) {
+func (a alone) sendShareState(_ Topic, shard int32, r *share.Request, done func(share.State, *kerr.Error)) {
 	a.c.shares.submit(shard, r, done)
 }
 
-func (alone) tellShareLeader(_ sharestate.Key, done func())                 { done() }
-func (alone) confirmShareLeader(_ sharestate.Key, _ int32, done func(bool)) { done(true) }
-func (alone) deleted(meta.UUID) bool                                        { return false }
+func (alone) tellShareLeader(_ share.Key, done func())                 { done() }
+func (alone) confirmShareLeader(_ share.Key, _ int32, done func(bool)) { done(true) }
+func (alone) deleted(meta.UUID) bool                                   { return false }
 
 // restore stores the states that `kaas restore --topic` has taken from a backup, and waits for them.
 func (s *shareState) restore(ctx context.Context, id meta.UUID, saved []meta.CommittedOffset) error {
@@ -162,9 +162,9 @@ func (s *shareState) restore(ctx context.Context, id meta.UUID, saved []meta.Com
 	}
 	results := make(chan *kerr.Error, len(saved))
 	for _, o := range saved {
-		key, state := sharestate.Key{Group: o.Group, TopicID: id, Partition: o.Partition}, sharestate.State{}
+		key, state := share.Key{Group: o.Group, TopicID: id, Partition: o.Partition}, share.State{}
 		if err := state.Unmarshal([]byte(o.ShareState)); err != nil { // it must not keep the records from coming back
-			state = sharestate.State{StartOffset: max(o.Offset, 0), CompleteCount: -1}
+			state = share.State{StartOffset: max(o.Offset, 0), CompleteCount: -1}
 			s.c.logger.Error("the state of a share partition in a trash entry cannot be read, so its group may get accepted records again",
 				"partition", key.String(), "error", err)
 		}
@@ -183,7 +183,7 @@ func (s *shareState) restore(ctx context.Context, id meta.UUID, saved []meta.Com
 	return nil
 }
 
-// prunedLog implements sharestate.Log.
+// prunedLog implements share.Log.
 type prunedLog struct {
 	shares *shareState
 	log    *logstore.Partition
@@ -204,7 +204,7 @@ func (l prunedLog) DeleteBefore(offset, needed int64) (bool, error) {
 
 // shareRuntime adds to the runtime what only this kind needs.
 type shareRuntime struct {
-	*coord.Runtime[*sharestate.Machine]
+	*coord.Runtime[*share.Machine]
 	shares *shareState
 }
 

@@ -12,25 +12,25 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/cluster/assignment"
 	"kaas/coord"
-	"kaas/internal/base/vfs"
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
-	"kaas/internal/service/shardlog"
-	"kaas/internal/share/sharestate"
+	"kaas/coord/shardlog"
+	"kaas/coord/share"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/meta"
+	"kaas/netio/peer"
 )
 
 type shareAnswer struct {
-	sharestate.State
+	share.State
 	err *kerr.Error
 }
 
-func awaitShare(call func(done func(sharestate.State, *kerr.Error))) shareAnswer {
+func awaitShare(call func(done func(share.State, *kerr.Error))) shareAnswer {
 	answers := make(chan shareAnswer, 1)
-	call(func(state sharestate.State, err *kerr.Error) { answers <- shareAnswer{state, err} })
+	call(func(state share.State, err *kerr.Error) { answers <- shareAnswer{state, err} })
 	return <-answers
 }
 
@@ -38,7 +38,7 @@ func awaitShare(call func(done func(sharestate.State, *kerr.Error))) shareAnswer
 type shareCluster struct {
 	*testCluster
 	jobs, states *logstore.Partition
-	key          sharestate.Key
+	key          share.Key
 }
 
 func newShareCluster(t *testing.T) *shareCluster {
@@ -47,35 +47,35 @@ func newShareCluster(t *testing.T) *shareCluster {
 		b.submitWork = func(work func()) bool { go work(); return true }
 	}
 	k.jobs, k.states = k.addTopic("jobs", k.a), k.addTopic(meta.ShareGroupStateTopic, k.c)
-	k.key = sharestate.Key{Group: "workers", TopicID: k.jobs.TopicID}
+	k.key = share.Key{Group: "workers", TopicID: k.jobs.TopicID}
 	k.want(k.initialize(1, 0), nil)
 	return k
 }
 
 // settled repeats a call whose retries have run out, as on a busy machine.
-func (k *shareCluster) settled(call func(done func(sharestate.State, *kerr.Error))) (a shareAnswer) {
+func (k *shareCluster) settled(call func(done func(share.State, *kerr.Error))) (a shareAnswer) {
 	testutil.Await(k.t, "an answer", func() bool { a = awaitShare(call); return a.err != kerr.CoordinatorNotAvailable })
 	return a
 }
 
 func (k *shareCluster) initialize(epoch int32, start int64) shareAnswer {
-	return k.settled(func(done func(sharestate.State, *kerr.Error)) {
-		k.b.ShareState().Initialize(k.key, epoch, start, func(err *kerr.Error) { done(sharestate.State{}, err) })
+	return k.settled(func(done func(share.State, *kerr.Error)) {
+		k.b.ShareState().Initialize(k.key, epoch, start, func(err *kerr.Error) { done(share.State{}, err) })
 	})
 }
 
 func (k *shareCluster) read(b *testBroker, leaderEpoch int32) shareAnswer {
-	return k.settled(func(done func(sharestate.State, *kerr.Error)) { b.ShareState().Read(k.key, leaderEpoch, done) })
+	return k.settled(func(done func(share.State, *kerr.Error)) { b.ShareState().Read(k.key, leaderEpoch, done) })
 }
 
-func (k *shareCluster) accept(b *testBroker, change sharestate.State, offset int64) shareAnswer {
-	change.Batches = []sharestate.Batch{{First: offset, Last: offset, State: sharestate.Acknowledged, DeliveryCount: 1}}
-	return k.settled(func(done func(sharestate.State, *kerr.Error)) {
-		b.ShareState().Write(k.key, change, func(err *kerr.Error) { done(sharestate.State{}, err) })
+func (k *shareCluster) accept(b *testBroker, change share.State, offset int64) shareAnswer {
+	change.Batches = []share.Batch{{First: offset, Last: offset, State: share.Acknowledged, DeliveryCount: 1}}
+	return k.settled(func(done func(share.State, *kerr.Error)) {
+		b.ShareState().Write(k.key, change, func(err *kerr.Error) { done(share.State{}, err) })
 	})
 }
 
-func (k *shareCluster) want(a shareAnswer, err *kerr.Error) sharestate.State {
+func (k *shareCluster) want(a shareAnswer, err *kerr.Error) share.State {
 	k.t.Helper()
 	if a.err != err {
 		k.t.Errorf("got the error %v, want %v", a.err, err)
@@ -83,7 +83,7 @@ func (k *shareCluster) want(a shareAnswer, err *kerr.Error) sharestate.State {
 	return a.State
 }
 
-func (k *shareCluster) wantAccepted(s sharestate.State, last int64) {
+func (k *shareCluster) wantAccepted(s share.State, last int64) {
 	k.t.Helper()
 	if len(s.Batches) != 1 || s.Batches[0].First != 0 || s.Batches[0].Last != last {
 		k.t.Errorf("got %+v, want the offsets 0 to %d", s, last)
@@ -139,8 +139,8 @@ func TestDeposedShareCoordinatorDoesNotAnswer(t *testing.T) {
 	k.c.sealed.Store(true)
 	k.takeOver(k.states, k.b)
 	k.want(k.initialize(2, 7), nil)
-	k.want(awaitShare(func(done func(sharestate.State, *kerr.Error)) {
-		k.a.shares.Send(&sharestate.Request{Op: sharestate.OpRead, Key: k.key}, done)
+	k.want(awaitShare(func(done func(share.State, *kerr.Error)) {
+		k.a.shares.Send(&share.Request{Op: share.OpRead, Key: k.key}, done)
 	}), kerr.CoordinatorNotAvailable)
 	k.a.stale.Store(nil)
 	if s := k.want(k.read(k.a, 0), nil); s.StartOffset != 7 {
@@ -152,8 +152,8 @@ func TestShareLeaderLearnsOfAlteredOffsets(t *testing.T) {
 	k := newShareCluster(t)
 	state := k.want(k.read(k.a, 0), nil)
 	var told atomic.Bool
-	k.a.ShareState().Watch(func(key sharestate.Key) { told.Store(key == k.key) })
-	if k.want(k.initialize(2, sharestate.NoOffset), nil); told.Load() {
+	k.a.ShareState().Watch(func(key share.Key) { told.Store(key == k.key) })
+	if k.want(k.initialize(2, share.NoOffset), nil); told.Load() {
 		t.Error("the leader was disturbed although the state has stayed")
 	}
 	if k.want(k.initialize(2, 5), nil); !told.Load() {
@@ -175,7 +175,7 @@ func TestShareStateWaitsForAnOlderBroker(t *testing.T) {
 		}
 		k.c.mode.(*cluster).serveShareState(append(request, "a field of a later release"...), respond)
 	})
-	k.want(awaitShare(func(done func(sharestate.State, *kerr.Error)) { k.a.ShareState().Read(k.key, 0, done) }), nil)
+	k.want(awaitShare(func(done func(share.State, *kerr.Error)) { k.a.ShareState().Read(k.key, 0, done) }), nil)
 }
 
 func TestShareStateGoesWithADeletedTopicOnly(t *testing.T) {
@@ -183,7 +183,7 @@ func TestShareStateGoesWithADeletedTopicOnly(t *testing.T) {
 		t.Run(fmt.Sprint("loaded ", loaded), func(t *testing.T) {
 			k := newShareCluster(t)
 			startOffset := func() int64 {
-				return k.settled(func(done func(sharestate.State, *kerr.Error)) { k.b.ShareState().Summary(k.key, done) }).StartOffset
+				return k.settled(func(done func(share.State, *kerr.Error)) { k.b.ShareState().Summary(k.key, done) }).StartOffset
 			}
 			k.setPhase(k.jobs, assignment.Trashed)
 			if k.move(k.states, k.c, k.b); startOffset() != 0 {
@@ -195,20 +195,20 @@ func TestShareStateGoesWithADeletedTopicOnly(t *testing.T) {
 			if k.setPhase(k.jobs, assignment.Deleted); !loaded {
 				k.takeOver(k.states, k.c)
 			}
-			testutil.Await(t, "the state is gone", func() bool { return startOffset() == sharestate.NoOffset })
+			testutil.Await(t, "the state is gone", func() bool { return startOffset() == share.NoOffset })
 		})
 	}
 }
 
 // shareShard opens a partition of __share_group_state with small segments, and configures its machine.
-func shareShard(t *testing.T, files vfs.FS) (*logstore.Store, *logstore.Partition, sharestate.Config) {
+func shareShard(t *testing.T, files vfs.FS) (*logstore.Store, *logstore.Partition, share.Config) {
 	store, err := logstore.Open(context.Background(), logstore.Options{Dirs: []string{"/data"}, FS: files, Logger: slog.New(slog.DiscardHandler)})
 	testutil.Must(t, err)
 	config := logstore.DefaultConfig()
 	config.SegmentBytes, config.FileDeleteDelayMs = 1024, 0
 	log, err := store.Ensure(meta.ShareGroupStateTopic, [16]byte{1}, 0, config)
 	testutil.Must(t, err)
-	return store, log, sharestate.Config{UpdatesPerSnapshot: 500, PruneIntervalMs: 1, Log: prunedLog{new(shareState), log},
+	return store, log, share.Config{UpdatesPerSnapshot: 500, PruneIntervalMs: 1, Log: prunedLog{new(shareState), log},
 		Deleted: func([16]byte) bool { return false }, Damage: new(atomic.Int64), Logger: slog.New(slog.DiscardHandler)}
 }
 
@@ -220,7 +220,7 @@ func TestShareStateSurvivesACrashAnywhere(t *testing.T) {
 	testutil.Must(t, errors.Join(files.MkdirAll("/data"), files.SyncDir("/")))
 	oneCrash := make(chan struct{}, 1)
 	var accepted atomic.Int64
-	busy, idle := sharestate.Key{Group: "busy"}, sharestate.Key{Group: "idle"}
+	busy, idle := share.Key{Group: "busy"}, share.Key{Group: "idle"}
 	store, log, config := shareShard(t, &vfs.Faulty{FS: files, Before: func(op vfs.Op) error {
 		oneCrash <- struct{}{}
 		defer func() { <-oneCrash }()
@@ -231,7 +231,7 @@ func TestShareStateSurvivesACrashAnywhere(t *testing.T) {
 		clone, err := files.Clone(random.IntN)
 		testutil.Must(t, err)
 		store, log, config := shareShard(t, clone)
-		steps, err := coord.NewSteps(sharestate.NewMachine(config), shardlog.New(log), 1, 1)
+		steps, err := coord.NewSteps(share.NewMachine(config), shardlog.New(log), 1, 1)
 		testutil.Must(t, err)
 		whole := 0
 		for key, s := range steps.Machine.All {
@@ -245,21 +245,21 @@ func TestShareStateSurvivesACrashAnywhere(t *testing.T) {
 		testutil.Must(t, errors.Join(store.Close(context.Background()), clone.Close()))
 		return nil
 	}})
-	steps, err := coord.NewSteps(sharestate.NewMachine(config), shardlog.New(log), 1, 1)
+	steps, err := coord.NewSteps(share.NewMachine(config), shardlog.New(log), 1, 1)
 	testutil.Must(t, err)
 	var nowMs int64
-	handle := func(op sharestate.Op, key sharestate.Key, state sharestate.State) {
+	handle := func(op share.Op, key share.Key, state share.State) {
 		answered := false
 		nowMs += 100
-		testutil.Must(t, steps.Turn(nowMs, nowMs, func(m *sharestate.Machine, turn *coord.Turn) {
-			m.Handle(turn, &sharestate.Request{Op: op, Key: key, State: state}, func(_ sharestate.State, err *kerr.Error) { answered = err == nil })
+		testutil.Must(t, steps.Turn(nowMs, nowMs, func(m *share.Machine, turn *coord.Turn) {
+			m.Handle(turn, &share.Request{Op: op, Key: key, State: state}, func(_ share.State, err *kerr.Error) { answered = err == nil })
 		}))
 		testutil.Await(t, "the commit", func() bool { return steps.Turn(nowMs, nowMs) == nil && answered })
 	}
-	handle(sharestate.OpInitialize, idle, sharestate.State{StartOffset: 7})
-	handle(sharestate.OpInitialize, busy, sharestate.State{})
+	handle(share.OpInitialize, idle, share.State{StartOffset: 7})
+	handle(share.OpInitialize, busy, share.State{})
 	for offset := int64(0); offset < 30 || log.LogStartOffset() < 20 && offset < 300; offset++ {
-		handle(sharestate.OpWrite, busy, sharestate.State{Batches: []sharestate.Batch{{First: offset, Last: offset, State: sharestate.Acknowledged}}})
+		handle(share.OpWrite, busy, share.State{Batches: []share.Batch{{First: offset, Last: offset, State: share.Acknowledged}}})
 		accepted.Store(offset + 1)
 	}
 	if accepted.Store(0); log.LogStartOffset() < 20 {

@@ -11,9 +11,9 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/group"
+	"kaas/coord/group"
+	"kaas/coord/txn"
 	"kaas/meta"
-	"kaas/txn"
 )
 
 // copier is a process that is a member of a group and copies what it owns.

@@ -12,10 +12,10 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/group"
+	"kaas/coord/group"
+	"kaas/coord/txn"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
-	"kaas/txn"
 )
 
 // TestSimulation runs whole groups and transactions together: members of a classic

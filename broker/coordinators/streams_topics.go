@@ -12,8 +12,8 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
+	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/obs"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/txn"
+	"kaas/coord/txn"
 )
 
 // Transactions describes at most limit transactional ids, the open ones first. It does not ask the authorizer,

@@ -8,11 +8,11 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/coord"
-	"kaas/group"
-	"kaas/internal/base/contain"
+	"kaas/coord/group"
+	"kaas/coord/txn"
+	"kaas/internal/contain"
 	"kaas/logstore"
 	"kaas/meta"
-	"kaas/txn"
 )
 
 // TopicPartition names a partition of a transaction.

@@ -11,12 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/coord"
-	"kaas/internal/base/vfs"
+	"kaas/coord/txn"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
-	"kaas/txn"
 )
 
 // servedTopics serves nothing before served is set, as a broker that starts.

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/limits"
 	"kaas/internal/base/monotonic"
 	"kaas/internal/base/schematopic"
+	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"

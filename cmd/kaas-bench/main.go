@@ -13,8 +13,8 @@ import (
 
 	"kaas/bench"
 	"kaas/bench/generator"
+	"kaas/internal/flags"
 	"kaas/internal/testkit/clouddisk"
-	"kaas/internal/tools/flagerror"
 )
 
 func main() {
@@ -40,7 +40,7 @@ func run(args []string) error {
 		args = append([]string{"bench"}, args...)
 	}
 	root := &cobra.Command{Use: "kaas", SilenceUsage: true, SilenceErrors: true}
-	root.SetFlagErrorFunc(flagerror.Explain)
+	root.SetFlagErrorFunc(flags.Explain)
 	root.AddCommand(bench.Command())
 	root.SetArgs(args)
 	return root.Execute()

@@ -16,10 +16,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/archive/backup"
-	"kaas/internal/archive/objstore"
-	"kaas/internal/archive/stores"
+	"kaas/archive/backup"
+	"kaas/archive/stores"
 	"kaas/internal/base/sizetext"
+	"kaas/internal/objstore"
 	"kaas/meta/config"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/cluster/sharedvolume"
+	"kaas/cluster/sharedvolume"
 	"kaas/internal/testkit/s3env"
 	"kaas/logstore/checkpoint"
 )

@@ -17,15 +17,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/archive/stores"
-	"kaas/internal/base/limits"
+	"kaas/archive/stores"
+	"kaas/cmd/kaas/healthsocket"
 	"kaas/internal/k8s/brokerapi"
-	"kaas/internal/k8s/kubeclient"
-	"kaas/internal/server"
-	"kaas/internal/service/healthsocket"
+	"kaas/internal/limits"
 	"kaas/internal/service/profiler"
+	"kaas/kube/client"
 	"kaas/meta/config"
 	"kaas/obs"
+	"kaas/server"
 )
 
 // signalEcho is how long after the first signal another one counts as the
@@ -160,7 +160,7 @@ type modeFlags struct {
 }
 
 // connect returns the client for cluster mode, or nil for the other modes. It makes no network call.
-func (f modeFlags) connect(cmd *cobra.Command, podName string, logger *slog.Logger) (*kubeclient.Client, error) {
+func (f modeFlags) connect(cmd *cobra.Command, podName string, logger *slog.Logger) (*client.Client, error) {
 	local := f.dev || f.standalone || f.ephemeral
 	switch {
 	case cmd.Flags().Changed("kubeconfig") && f.kubeconfig == "":
@@ -180,7 +180,7 @@ func (f modeFlags) connect(cmd *cobra.Command, podName string, logger *slog.Logg
 	case local || f.kubeconfig == "" && podName == "":
 		return nil, nil
 	}
-	client, err := kubeclient.Connect(kubeclient.Options{Kubeconfig: f.kubeconfig, Namespace: f.namespace, Component: "broker", Logger: logger})
+	client, err := client.Connect(client.Options{Kubeconfig: f.kubeconfig, Namespace: f.namespace, Component: "broker", Logger: logger})
 	if err != nil && f.kubeconfig == "" {
 		return nil, fmt.Errorf("%w. MY_POD_NAME selects cluster mode; to keep resources in files, add --standalone or unset the variable", err)
 	}

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kaas/cmd/kaas/cli"
 	"kaas/internal/base/flagalias"
 	"kaas/internal/base/timetext"
-	"kaas/internal/tools/cli"
 )
 
 const (

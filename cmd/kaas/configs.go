@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/cli"
+	"kaas/cmd/kaas/cli"
 )
 
 const whoseConfigs = "one of --broker, --default-broker, --group, --topic and --client-metrics"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/cli"
+	"kaas/cmd/kaas/cli"
 )
 
 const consumeHelp = `Print the value of each record on a line, starting at the end of the topics. A null value

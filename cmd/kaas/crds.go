@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"kaas/internal/k8s/crd"
+	"kaas/kube/crd"
 )
 
 func crdsCommand() *cobra.Command {

@@ -6,5 +6,5 @@
 //	kaas bench
 //	kaas version
 //
-// This package handles flags, signals and exit codes. Package internal/server runs the broker.
+// This package handles flags, signals and exit codes. Package server runs the broker.
 package main

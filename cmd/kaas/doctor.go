@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/archive/objstore"
-	"kaas/internal/archive/stores"
-	"kaas/internal/tools/doctor"
-	"kaas/internal/tools/volumecheck"
+	"kaas/archive/stores"
+	"kaas/cmd/kaas/doctor"
+	"kaas/cmd/kaas/volumecheck"
+	"kaas/internal/objstore"
 )
 
 func doctorCommand() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/archive/backup"
+	"kaas/archive/backup"
 	"kaas/internal/testkit/testutil"
 )
 

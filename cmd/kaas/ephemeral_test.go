@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/base/childproc"
+	"kaas/internal/childproc"
 	"kaas/internal/testkit/testutil"
 )
 

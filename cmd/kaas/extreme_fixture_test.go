@@ -21,7 +21,7 @@ import (
 
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 )
 

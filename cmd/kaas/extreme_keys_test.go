@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/pace"
+	"kaas/internal/clock"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 )
@@ -153,7 +153,7 @@ func (b *loadedBroker) attempt(request kmsg.Request) bool {
 		if !kerr.IsRetriable(kerr.ErrorForCode(firstError(response))) {
 			break
 		}
-		pace.Sleep(b.t.Context(), 10*time.Millisecond)
+		clock.Sleep(b.t.Context(), 10*time.Millisecond)
 	}
 	return true
 }
@@ -208,7 +208,7 @@ func (p *process) rests() bool {
 	const looks = 30
 	busy := 0
 	for range looks {
-		pace.Sleep(p.t.Context(), 3*time.Millisecond)
+		clock.Sleep(p.t.Context(), 3*time.Millisecond)
 		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.cmd.Process.Pid))
 		testutil.Must(p.t, err)
 		for _, thread := range threads {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/base/pace"
-	"kaas/internal/service/healthsocket"
+	"kaas/cmd/kaas/healthsocket"
+	"kaas/internal/clock"
 )
 
 // healthPoll is the pause between two questions with --wait. A broker starts in a few of them.
@@ -64,7 +64,7 @@ func awaitHealth(ctx context.Context, pid int, wait time.Duration) error {
 	for {
 		err := healthsocket.Check(pid)
 		final := errors.Is(err, healthsocket.ErrSeveral) || errors.Is(err, healthsocket.ErrNoProcess)
-		if err == nil || final || !pace.Sleep(ctx, healthPoll) {
+		if err == nil || final || !clock.Sleep(ctx, healthPoll) {
 			return err
 		}
 	}

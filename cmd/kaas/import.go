@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/strimzi"
+	"kaas/kube/strimzi"
 )
 
 func importCommand() *cobra.Command {

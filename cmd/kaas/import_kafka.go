@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/kafkaimport"
+	"kaas/cmd/kaas/kafkaimport"
 )
 
 func importKafkaCommand() *cobra.Command {

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/kafkatools"
+	"kaas/cmd/kaas/kafkatools"
 )
 
 // kafkaToolCommand is hidden, because only the scripts of the test image call it.

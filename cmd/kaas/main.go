@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/flagerror"
+	"kaas/internal/flags"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -51,7 +51,7 @@ func rootCommand() *cobra.Command {
 		SilenceErrors: true,
 	}
 	addVersionFlag(root)
-	root.SetFlagErrorFunc(flagerror.Explain)
+	root.SetFlagErrorFunc(flags.Explain)
 	root.AddCommand(append(clientCommands(), validateCommand())...)
 	root.AddCommand(append(serverCommands(), crdsCommand(), versionCommand())...)
 	groupCommands(root)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/cli"
+	"kaas/cmd/kaas/cli"
 	"kaas/kube/filestore"
 )
 

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/server"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/server"
 )
 
 // mirrorSite is a standalone broker with a client file for its source.

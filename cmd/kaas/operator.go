@@ -11,18 +11,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/k8s/kubeclient"
-	"kaas/internal/k8s/operator"
-	"kaas/internal/server"
-	"kaas/internal/service/healthsocket"
+	"kaas/cmd/kaas/healthsocket"
+	"kaas/internal/limits"
+	"kaas/kube/client"
 	"kaas/meta/config"
 	"kaas/obs"
+	"kaas/server"
+	"kaas/server/operator"
 )
 
 func operatorCommand() *cobra.Command {
 	var overrides []string
-	connection := kubeclient.Options{Component: "operator"}
+	connection := client.Options{Component: "operator"}
 	cmd := &cobra.Command{
 		Use:   "operator [server.properties]",
 		Short: "Run the Kubernetes operator",
@@ -52,7 +52,7 @@ SIGTERM, SIGINT and SIGHUP release the Lease and exit with status 0.`,
 				logger.Warn(w.Message)
 			}
 			connection.Logger = logger
-			client, err := kubeclient.Connect(connection)
+			client, err := client.Connect(connection)
 			if err != nil {
 				return err
 			}

@@ -366,19 +366,19 @@ func TestMetricsAreComplete(t *testing.T) {
 	})
 	for _, f := range obs.Families {
 		if strings.HasPrefix(f.Name, "kaas_kubernetes_") || strings.HasPrefix(f.Name, "kaas_operator_") {
-			continue // the tests of internal/k8s/operator scrape these
+			continue // the tests of server/operator scrape these
 		}
 		if strings.HasPrefix(f.Name, "kaas_controller_") || strings.HasPrefix(f.Help, "Cluster mode:") {
 			continue // e2e/kubernetes/brokers scrapes these
 		}
 		if strings.HasPrefix(f.Help, "With a bucket:") || strings.HasPrefix(f.Help, "Mirroring:") || strings.HasPrefix(f.Help, "Schema registry:") {
-			continue // the tests of internal/server scrape these
+			continue // the tests of server scrape these
 		}
 		if slices.Contains(f.Labels, "client_instance_id") {
 			continue // they have no series until a client pushes; TestClientMetrics scrapes them
 		}
 		if f.Name == "kaas_request_errors_total" || len(f.Labels) > 0 && f.Labels[0] == "group" {
-			continue // they have no series without errors and groups; the tests of internal/server make some
+			continue // they have no series without errors and groups; the tests of server make some
 		}
 		if !strings.Contains(string(body), fmt.Sprintf("# HELP %s %s\n# TYPE %s %s\n%s", f.Name, f.Help, f.Name, f.Kind, f.Name)) {
 			t.Errorf("/metrics has no %s", f.Name)

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kaas/cmd/kaas/cli"
 	"kaas/internal/base/flagalias"
-	"kaas/internal/tools/cli"
 )
 
 func profilesCommand() *cobra.Command {

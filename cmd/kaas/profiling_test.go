@@ -10,7 +10,7 @@ import (
 	"kaas/meta/config"
 )
 
-// TestProcessPushesProfiles: what is pushed is parsed by obs/profiling's test;
+// TestProcessPushesProfiles: what is pushed is parsed by server/profiling's test;
 // here it is the program with its keys.
 func TestProcessPushesProfiles(t *testing.T) {
 	t.Parallel()

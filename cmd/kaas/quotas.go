@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/cli"
+	"kaas/cmd/kaas/cli"
 )
 
 var quotaEntityTypes = []string{"user", "client-id", "ip"}

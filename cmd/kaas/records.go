@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/cli"
+	"kaas/cmd/kaas/cli"
 )
 
 const timeForms = "RFC 3339, a local date and time, seconds or milliseconds since 1970, or an age such as 90m or 7d"

@@ -11,15 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/archive/backup"
-	"kaas/internal/archive/httpstore"
-	"kaas/internal/archive/objstore"
+	"kaas/archive/backup"
+	"kaas/archive/httpstore"
+	"kaas/archive/kuberestore"
+	"kaas/cmd/kaas/doctor"
 	"kaas/internal/base/absence"
 	"kaas/internal/base/millis"
-	"kaas/internal/base/vfs"
-	"kaas/internal/k8s/kubeclient"
-	"kaas/internal/k8s/kuberestore"
-	"kaas/internal/tools/doctor"
+	"kaas/internal/objstore"
+	"kaas/internal/vfs"
+	"kaas/kube/client"
 	"kaas/meta/config"
 )
 
@@ -28,11 +28,11 @@ type restoreFlags struct {
 	verify, list, copy, force, skipDamaged, kubernetes bool
 	topic                                              string
 	retryTime                                          time.Duration
-	connection                                         kubeclient.Options
+	connection                                         client.Options
 }
 
 func restoreCommand() *cobra.Command {
-	f := restoreFlags{connection: kubeclient.Options{Component: "restore"}}
+	f := restoreFlags{connection: client.Options{Component: "restore"}}
 	cmd := f.register(&cobra.Command{
 		Use:   "restore DIR|s3://BUCKET/PREFIX|azblob://CONTAINER/PREFIX",
 		Short: "Restore a backup into empty log directories",
@@ -158,7 +158,7 @@ func (f *restoreFlags) restore(ctx context.Context, cmd *cobra.Command, o backup
 	}
 	o.Interval = millis.Duration(cfg.ObjectStorageIntervalMs)
 	if f.kubernetes {
-		client, err := kubeclient.Connect(f.connection)
+		client, err := client.Connect(f.connection)
 		if err != nil {
 			return err
 		}

@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"strings"
 
-	"kaas/internal/archive/backup"
-	"kaas/internal/archive/undo"
+	"kaas/archive/backup"
+	"kaas/archive/undo"
 	"kaas/meta/config"
 )
 

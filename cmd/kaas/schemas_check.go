@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/cli"
-	"kaas/internal/tools/validate"
+	"kaas/cmd/kaas/cli"
+	"kaas/cmd/kaas/validate"
 )
 
 const checkSchemasHelp = `Say whether a broker would accept the KafkaSchema manifests in DIR. They are compared with

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/cli"
+	"kaas/cmd/kaas/cli"
 )
 
 const hangingHelp = `A transaction hangs if it is open in a partition and no coordinator will end it. It stops

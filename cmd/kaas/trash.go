@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/cluster/lifecycle"
-	"kaas/internal/service/trash"
-	"kaas/internal/tools/cli"
+	"kaas/cluster/lifecycle"
+	"kaas/cluster/trash"
+	"kaas/cmd/kaas/cli"
 	"kaas/meta/config"
 )
 

@@ -11,7 +11,7 @@ import (
 	"kaas/internal/testkit/testutil"
 )
 
-// The tests of internal/server cover what the trash does. This one covers the command line.
+// The tests of server cover what the trash does. This one covers the command line.
 func TestTrashCommandLine(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()

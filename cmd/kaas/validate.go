@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"kaas/internal/tools/validate"
+	"kaas/cmd/kaas/validate"
 )
 
 func validateCommand() *cobra.Command {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // Errors of decompression.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/klauspost/compress/snappy"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // Java clients frame snappy as xerial's SnappyOutputStream does: an 8-byte magic, two int32 versions, then blocks of

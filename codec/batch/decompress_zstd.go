@@ -7,7 +7,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // A zstd decoder allocates the window that a frame declares, and streaming encoders declare up to

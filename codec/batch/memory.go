@@ -11,8 +11,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/klauspost/compress/snappy"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 	"kaas/internal/testkit/testutil"
 )
 

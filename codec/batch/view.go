@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 )
 
 // Layout of a RecordBatch v2 (org.apache.kafka.common.record.DefaultRecordBatch); all numbers are big-endian.

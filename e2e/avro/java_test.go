@@ -13,10 +13,10 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/registry/check"
-	"kaas/internal/registry/format"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
+	"kaas/registry/check"
+	"kaas/registry/format"
 )
 
 type pair struct{ Reader, Writer format.Input }
@@ -181,7 +181,7 @@ func TestGeneratedPairsAsJava(t *testing.T) {
 // The unit tests hold kaas to the outcomes in this file. This test shows that they are Java's.
 func TestChosenPairsAsJava(t *testing.T) {
 	t.Parallel()
-	data, err := os.ReadFile("../../internal/registry/format/avro/testdata/cases.json")
+	data, err := os.ReadFile("../../registry/format/avro/testdata/cases.json")
 	testutil.Must(t, err)
 	var cases struct {
 		Pairs []struct {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/registry/format"
+	"kaas/registry/format"
 )
 
 // renderer writes a schema in one of its many spellings.

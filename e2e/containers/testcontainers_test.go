@@ -12,7 +12,7 @@ import (
 
 func TestKafkaModulesOfTestcontainers(t *testing.T) {
 	t.Parallel()
-	const olderImage, stores = "kaas-test:7.6.0", "../../internal/security/tlsconfig/testdata"
+	const olderImage, stores = "kaas-test:7.6.0", "../../auth/tlsconfig/testdata"
 	run(t, "docker", "tag", testImage, olderImage)
 	for _, c := range []struct {
 		language string

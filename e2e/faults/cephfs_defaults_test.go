@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/k8s/crd"
 	"kaas/internal/testkit/testutil"
+	"kaas/kube/crd"
 )
 
 // reportLimit is the time within which an operator must be able to see that a node is dead.

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"kaas/internal/base/uncached"
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 // TestCephResetFailsTheFence evicts a node whose mount recovers between two reads of the fence.

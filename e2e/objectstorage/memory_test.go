@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kaas/e2e/process"
-	"kaas/internal/base/pace"
+	"kaas/internal/clock"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -55,7 +55,7 @@ func TestBackgroundWorkInLittleMemory(t *testing.T) {
 			var searches atomic.Int64
 			for i := range browsers {
 				searching.Go(func() {
-					for pace.Sleep(ctx, 100*time.Millisecond) {
+					for clock.Sleep(ctx, 100*time.Millisecond) {
 						if strings.Contains(b.Get(fmt.Sprintf("/console/messages?name=t%d&search=absent", i%topics)), "0 found") {
 							searches.Add(1)
 						}

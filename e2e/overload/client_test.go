@@ -13,7 +13,7 @@ import (
 
 	"kaas/bench/driver"
 	"kaas/e2e/process"
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 )
 
 // loadPatience is how long a client of a load may wait for its turn.

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -142,7 +142,7 @@ func checkSystemCallFilter(t *testing.T, r privateRoot) {
 		t.Fatalf("the trace lacks the broker's calls: %v", used)
 	}
 	sources := run(t, repository, "go", "list", "-deps", "-f",
-		`{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.ImportPath}}/{{.}} {{end}}{{end}}`, "./internal/server")
+		`{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.ImportPath}}/{{.}} {{end}}{{end}}`, "./server")
 	for _, path := range strings.Fields(sources) {
 		text, err := os.ReadFile(filepath.Join(repository, strings.TrimPrefix(path, "kaas/")))
 		must(t, err)

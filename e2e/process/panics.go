@@ -3,7 +3,7 @@ package process
 import (
 	"os"
 
-	"kaas/internal/base/contain"
+	"kaas/internal/contain"
 )
 
 // Every broker that a test starts inherits this, so a panic ends it and cannot pass unnoticed.

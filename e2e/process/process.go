@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/loopback"
+	"kaas/internal/loopback"
 )
 
 // Process is a program that was started.

@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"slices"
 
-	"kaas/internal/base/boundedregex"
-	"kaas/internal/base/limits"
+	"kaas/internal/boundedregex"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

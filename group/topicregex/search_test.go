@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // An expression that would cost a shard too much is refused before it is compiled.

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 
 	"kaas/internal/base/atomicfile"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/parallel"
+	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/meta"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"strings"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

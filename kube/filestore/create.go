@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/service/kinds"
 	"kaas/meta"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/kube"
 	"kaas/meta"
 )

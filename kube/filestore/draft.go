@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"kaas/internal/base/aclgap"
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

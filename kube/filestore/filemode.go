@@ -8,7 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

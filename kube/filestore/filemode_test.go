@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

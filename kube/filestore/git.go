@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // Git takes files away and brings them back while it works: a rebase, and with it

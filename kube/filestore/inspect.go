@@ -3,7 +3,7 @@ package filestore
 import (
 	"fmt"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

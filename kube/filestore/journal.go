@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"kaas/internal/base/atomicfile"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/readback"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

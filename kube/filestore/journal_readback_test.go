@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/kube"
 	"kaas/meta"
 )

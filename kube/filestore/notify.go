@@ -12,7 +12,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // notifier is the goroutine that looks for edits by hand: soon after a

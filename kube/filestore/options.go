@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

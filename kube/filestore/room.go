@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"kaas/internal/base/aclgap"
-	"kaas/internal/base/budget"
-	"kaas/internal/service/capacity"
+	"kaas/internal/budget"
 	"kaas/meta"
+	"kaas/meta/capacity"
 )
 
 const (

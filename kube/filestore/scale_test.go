@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
 	"kaas/internal/service/kinds"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

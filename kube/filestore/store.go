@@ -19,10 +19,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
-	"kaas/internal/service/capacity"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/meta"
+	"kaas/meta/capacity"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

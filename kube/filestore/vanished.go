@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"kaas/internal/base/aclgap"
-	"kaas/internal/base/vfs"
-	"kaas/internal/service/capacity"
+	"kaas/internal/vfs"
 	"kaas/meta"
+	"kaas/meta/capacity"
 )
 
 // A new manifest for which there is no room waits in its file. It is not among the file's

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"kaas/internal/base/aclgap"
-	"kaas/internal/base/budget"
-	"kaas/internal/service/capacity"
+	"kaas/internal/budget"
 	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
+	"kaas/meta/capacity"
 )
 
 // tightStore has a small share, and looks at its files only when it is told to.

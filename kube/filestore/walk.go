@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 )
 
 // entryKind is what an entry of a resources directory is to the store.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

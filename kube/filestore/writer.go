@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // openForWriting says whether somebody has the file open for writing: what is in it

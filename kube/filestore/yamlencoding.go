@@ -3,17 +3,17 @@ package filestore
 import (
 	"strings"
 
-	"kaas/internal/base/textenc"
+	"kaas/internal/text"
 )
 
-const byteOrderMark = textenc.ByteOrderMark
+const byteOrderMark = text.ByteOrderMark
 
 // decodedText returns a file's content as UTF-8 with LF or CRLF line endings. Content that
 // is UTF-16, ends its lines with CR alone, or has byte order marks of files that were joined
 // is converted; the store writes such a file back in the converted form.
 func decodedText(content string) string {
 	if !strings.HasPrefix(content, byteOrderMark) { // the mark of UTF-8 is written back
-		if text, err := textenc.Decode(content); err == nil { // else parse reports it
+		if text, err := text.Decode(content); err == nil { // else parse reports it
 			content = text
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // hasManifestExtension accepts .yaml and .yml in any letter case.

@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // All YAML is read here, in two steps that are each bounded. The library parses a document

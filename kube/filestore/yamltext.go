@@ -11,8 +11,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/textenc"
+	"kaas/internal/limits"
+	"kaas/internal/text"
 	"kaas/meta"
 )
 
@@ -20,24 +20,24 @@ import (
 // "---" line if it has one, or with the directive (%YAML) before that. Joined they
 // are decodedText of the file again, byte by byte. Beyond limits.ResourceFileDocuments the
 // rest of the file is one segment.
-func splitDocuments(text string) []string {
-	text = decodedText(text)
+func splitDocuments(content string) []string {
+	content = decodedText(content)
 	var segments []string
 	start, at, afterDirective := 0, 0, false
-	for line := range strings.Lines(text) {
-		separator, directive := isSeparator(line), strings.HasPrefix(textenc.TrimMark(line), "%YAML ")
+	for line := range strings.Lines(content) {
+		separator, directive := isSeparator(line), strings.HasPrefix(text.TrimMark(line), "%YAML ")
 		if at > start && (separator || directive) && !afterDirective && len(segments) < limits.ResourceFileDocuments {
-			segments = append(segments, text[start:at])
+			segments = append(segments, content[start:at])
 			start = at
 		}
 		afterDirective = directive || afterDirective && !separator
 		at += len(line)
 	}
-	return append(segments, text[start:])
+	return append(segments, content[start:])
 }
 
 func isSeparator(line string) bool {
-	rest, ok := strings.CutPrefix(textenc.TrimMark(line), "---")
+	rest, ok := strings.CutPrefix(text.TrimMark(line), "---")
 	return ok && (rest == "" || strings.ContainsRune(" \t\r\n", rune(rest[0])))
 }
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 const (

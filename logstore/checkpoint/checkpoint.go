@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 )
 
 // Names of the files.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 )
 
 // epochEntry says at which offset a leader epoch began.

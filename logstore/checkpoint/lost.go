@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 )
 
 // LostName is the file of a partition that has gone on without some of its records.

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 // The file in testdata is version 1, and must stay readable.

@@ -8,9 +8,9 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 )
 
 // MirrorName is the file of a partition that is, or was, a copy of another cluster's partition.

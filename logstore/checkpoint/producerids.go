@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 )
 
 // ProducerIDs hands out producer ids. The file (docs/dev/formats/directory.md) holds the first id that no process has

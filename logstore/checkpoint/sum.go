@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 )
 
 // The last line of a checkpoint file that we wrote ends with its checksum: CRC-32C of the file without it, as 32 blanks, most

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // TestTurn: a turn ends when its time is over and not before, whatever the work consists of.

@@ -7,7 +7,7 @@ import (
 	"hash"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 const (

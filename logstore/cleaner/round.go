@@ -8,7 +8,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/millis"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/logfile"
 	"kaas/logstore/producer"

@@ -2,7 +2,7 @@
 // gathered for the next. The logs of a group are committed together, in rounds; what a round hands over, and logs without a
 // group, are committed one by one, several at the same time.
 //
-// It is not the commit: what is synced, and who hears of it, is its owner's (internal/storage/commit).
+// It is not the commit: what is synced, and who hears of it, is its owner's (logstore/commit).
 //
 // It owns its workers, started on demand up to a bound, one goroutine for each group, and one timer. Committer.mu is a leaf:
 // nothing is taken under it, and it may be taken under a partition's lock.

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"kaas/internal/base/millis"
-	"kaas/internal/base/pace"
+	"kaas/internal/clock"
 )
 
 // Healer tries for keys. The zero value is not usable, see New.
@@ -55,11 +55,11 @@ func (h *Healer[K]) Wait() { h.work.Wait() }
 
 func (h *Healer[K]) run(k K) {
 	defer h.forget(k)
-	backoff := pace.Backoff{
+	backoff := clock.Backoff{
 		First: millis.Duration(h.pauseMs),
 		Max:   millis.Duration(h.maxPauseMs),
 	}
-	for pace.Sleep(h.ctx, backoff.Next()) {
+	for clock.Sleep(h.ctx, backoff.Next()) {
 		if !h.try(k) {
 			return
 		}

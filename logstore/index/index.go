@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // Index entries, big-endian, sorted (OffsetIndex.java, TimeIndex.java; docs/dev/formats/index.md).

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // TestFloors compares every lookup, in memory and over bytes, with a plain search.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
 )
 
 // Kafka's index formats have no checksum, so a flipped bit, or an entry cut off at its border, leaves an index that is well formed

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/segment"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
 )
 
 // Sizes in bytes. A block begins at a multiple of Alignment, so that writing one touches no page of another and it can go past

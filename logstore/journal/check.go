@@ -7,8 +7,8 @@ import (
 	"math"
 	"path/filepath"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
 )
 
 // FindUnreachable returns the file and position of the first intact block that is newer than all

@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"unique"
 
-	"kaas/internal/base/crc32c"
 	"kaas/internal/base/readback"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
 	"kaas/internal/storage/unwritten"
+	"kaas/internal/vfs"
 )
 
 // Contents is what the files of a journal hold.

@@ -11,7 +11,7 @@ import (
 	"sort"
 	"sync"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // followerReadBytes makes a read cover many blocks, since each read is a request to a server.

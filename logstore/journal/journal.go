@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // commitJournalDiskShare: a half takes no more than this part of what is free on the volume.

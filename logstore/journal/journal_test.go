@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
 )
 
 const dir = "/data"

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // The problem: the halves cannot show that they were deleted. None at all is also what a crash before

@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 // markedJournal has halves of one page, and the first is filled by a block with this entry.

@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
 )
 
 // entryReader reads the bytes of entries. Those of a sealed journal that are not in memory come from

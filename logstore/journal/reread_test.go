@@ -6,10 +6,10 @@ import (
 	"runtime"
 	"testing"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/vfs"
+	"kaas/internal/budget"
 	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 func TestSealedJournalStaysWithinItsMemory(t *testing.T) {

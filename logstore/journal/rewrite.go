@@ -5,8 +5,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/readback"
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/unwritten"
+	"kaas/internal/vfs"
 )
 
 // writeUnlessThere writes the batches b to the file f, which is called name. A full copy-on-write

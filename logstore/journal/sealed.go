@@ -11,8 +11,8 @@ import (
 	"runtime"
 	"slices"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/vfs"
+	"kaas/internal/budget"
+	"kaas/internal/vfs"
 )
 
 // ErrChanged says that a file of the journal was listed and could not be opened, or that it

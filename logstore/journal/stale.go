@@ -7,8 +7,8 @@ import (
 	"io"
 	"log/slog"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
 )
 
 // Of a batch: where its length stands, and how much of it is compared.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
 )
 
 // batchOf makes what is seen of a batch: its offset, its length and its checksum.

@@ -6,12 +6,12 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/base/restorenote"
-	"kaas/internal/base/schemaids"
-	"kaas/internal/base/settingsfile"
-	"kaas/internal/base/vfs"
+	"kaas/internal/restorenote"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
+	"kaas/meta/settingsfile"
+	"kaas/registry/schemaids"
 )
 
 // File and directory names, Kafka's (LogFileUtils.java, LogManager.java) except where marked ours.

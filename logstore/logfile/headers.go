@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // ErrWouldBlock says that a read has to wait for a disk.

@@ -7,9 +7,9 @@ import (
 	"io"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/bufpool"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
 )
 

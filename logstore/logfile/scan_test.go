@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 func TestScannerBufferIsNoLargerThanTheFile(t *testing.T) {

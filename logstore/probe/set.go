@@ -3,7 +3,7 @@ package probe
 import (
 	"log/slog"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // Set are the probes of several directories. The zero value is empty. Begin must have returned before anything else is called.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // ErrNoMemory refuses the first batch of a producer or a transaction in a partition. It may be

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 )
 

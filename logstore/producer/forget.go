@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"sync"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 const (

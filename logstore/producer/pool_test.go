@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 func poolOf(states int64) *Pool {

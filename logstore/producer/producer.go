@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 	"kaas/logstore/index"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 )
 
 func data(t testing.TB, id int64, epoch int16, sequence int32, transactional bool, n int) batch.View {

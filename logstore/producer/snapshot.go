@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 )
 
 // snapshotProducersAtOnce is how many producers are looked at under the lock of their partition before appends have their

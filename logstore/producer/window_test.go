@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 	"kaas/internal/testkit/testutil"
 )
 

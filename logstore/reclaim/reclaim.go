@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 const (

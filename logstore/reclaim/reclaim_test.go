@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 var content = bytes.Repeat([]byte{'x'}, int(2*vfs.LargestFolioBytes+1000))

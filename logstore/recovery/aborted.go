@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"kaas/internal/base/readback"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"

@@ -10,15 +10,15 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
+	"kaas/logstore/remotelog"
 )
 
 var topicID = [16]byte{1, 2, 3}

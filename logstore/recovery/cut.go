@@ -11,10 +11,10 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/base/atomicfile"
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"

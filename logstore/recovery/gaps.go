@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/offsetgap"
-	"kaas/internal/base/vfs"
+	"kaas/codec/offsetgap"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 )
 

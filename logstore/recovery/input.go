@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"log/slog"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/unwritten"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/journal"

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/unwritten"
+	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 )
 

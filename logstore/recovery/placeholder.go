@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/crc32c"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"

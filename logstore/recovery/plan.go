@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/remotelog"
 )
 
 // Plan is the log as it is once interrupted compactions are finished. Its lists ascend.

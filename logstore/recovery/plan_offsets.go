@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"

@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"slices"
 
-	"kaas/internal/base/remotelog"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"
+	"kaas/logstore/remotelog"
 )
 
 // This file decides what kaas-remote means for the local segments.

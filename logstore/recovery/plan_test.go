@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/recovery"
 )
 

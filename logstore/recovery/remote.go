@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
+	"kaas/logstore/remotelog"
 )
 
 // loadRemote reads the remote segments. If their list is lost, the local part of the log is served all the same.

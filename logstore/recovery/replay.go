@@ -7,8 +7,8 @@ import (
 	"sort"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"

@@ -2,13 +2,13 @@ package recovery
 
 import (
 	"kaas/internal/base/readback"
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/unwritten"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"
+	"kaas/logstore/remotelog"
 )
 
 // Result is the log that a recovery has found.

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"kaas/archive/backup"
+	"kaas/cmd/kaas/doctor"
 	"kaas/codec/batch"
-	"kaas/internal/archive/backup"
 	"kaas/internal/testkit/testutil"
-	"kaas/internal/tools/doctor"
 	"kaas/logstore"
 	"kaas/logstore/layout"
 )

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"log/slog"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 

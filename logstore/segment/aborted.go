@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"

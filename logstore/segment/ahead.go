@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/logstore/layout"
 )
 

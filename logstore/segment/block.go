@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/remotelog"
 	"kaas/logstore/logfile"
+	"kaas/logstore/remotelog"
 )
 
 // BlockSlice makes a slice of batches of a remote segment, which lie in a local cache file. It takes over

@@ -1,9 +1,9 @@
 package segment
 
 import (
-	"kaas/internal/base/vfs"
 	memtail "kaas/internal/storage/tail"
 	"kaas/internal/storage/unwritten"
+	"kaas/internal/vfs"
 )
 
 // The newest bytes of an active segment may be in memory and not yet in its file; package

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // A log of 20,000 segments must not take as many descriptors (and maps, of which there are three a segment) only because somebody

@@ -8,7 +8,7 @@
 //
 // # Locks
 //
-// Log.mu in the comments is the append lock of the locallog.Log that the segment belongs to: whoever calls a method that
+// Log.mu in the comments is the append lock of the partition.Log that the segment belongs to: whoever calls a method that
 // names it holds it. Segment.mu is held while files are opened, mapped and read, and Read takes it only for what
 // is not open or mapped yet. Segment.aheadMu is held while the file system allocates, and nobody who appends or
 // reads takes it. docs/dev/architecture.md has the lock order.

@@ -3,7 +3,7 @@ package segment
 import (
 	"sync"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 // CountDeletedIn names the share for segments that wait in a Doomed. Call it before the first

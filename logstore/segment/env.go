@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/budget"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/reclaim"

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
+	"kaas/logstore/remotelog"
 )
 
 // LastHeaderSum returns the remotelog.HeaderSum of the last batch of a sealed segment. It leaves nothing

@@ -3,8 +3,8 @@ package segment
 import (
 	"sync"
 
-	"kaas/internal/base/vfs"
 	memtail "kaas/internal/storage/tail"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 

@@ -2,7 +2,7 @@ package segment
 
 import (
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/logfile"
 )
 

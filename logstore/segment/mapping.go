@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/budget"
 	"kaas/internal/base/monotonic"
+	"kaas/internal/budget"
 	"kaas/logstore/layout"
 )
 

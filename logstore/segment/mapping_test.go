@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/vfs"
+	"kaas/internal/budget"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 

@@ -3,7 +3,7 @@ package segment
 import (
 	"path/filepath"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // Pacer keeps the reads and index writes of segments from delaying the commits of their volume.

@@ -6,12 +6,12 @@ import (
 	"math"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
 	memtail "kaas/internal/storage/tail"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
+	"kaas/logstore/remotelog"
 )
 
 const (

@@ -2,8 +2,8 @@ package segment
 
 import (
 	"kaas/codec/batch"
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
+	"kaas/internal/bufpool"
+	"kaas/internal/limits"
 	memtail "kaas/internal/storage/tail"
 	"kaas/logstore/logfile"
 )

@@ -3,7 +3,7 @@ package segment
 import (
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/logfile"
 )
 

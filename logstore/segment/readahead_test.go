@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 type recordingPacer struct {

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"kaas/internal/base/readback"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"

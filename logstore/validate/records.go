@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/millis"
+	"kaas/internal/limits"
 )
 
 // RecordError says what is wrong with one record of a refused batch (KIP-467).

@@ -3,7 +3,7 @@ package volume
 import (
 	"path/filepath"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"

@@ -10,10 +10,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
 	"kaas/internal/base/readback"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

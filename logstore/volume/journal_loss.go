@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )

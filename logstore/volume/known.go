@@ -11,8 +11,8 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

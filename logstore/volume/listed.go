@@ -3,7 +3,7 @@ package volume
 import (
 	"log/slog"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"

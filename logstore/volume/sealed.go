@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

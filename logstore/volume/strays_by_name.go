@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 )

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"

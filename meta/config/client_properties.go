@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"kaas/internal/security/jaas"
+	"kaas/meta/jaas"
 )
 
 // unescapedKeys exist only in the files of librdkafka, where a backslash is an ordinary character.

@@ -108,7 +108,7 @@ func TestChangeableKeysAct(t *testing.T) {
 			continue // the listeners read all of them again
 		}
 		if k.Changeable() && (k.Standing == Honoured || k.Standing == Refused) && !acts[k.Name] {
-			t.Errorf("%s can be set at run time and nobody follows it: mark it AtStart, or follow it (CurrentTopicDefaults, internal/server applyServingConfig)", k.Name)
+			t.Errorf("%s can be set at run time and nobody follows it: mark it AtStart, or follow it (CurrentTopicDefaults, server applyServingConfig)", k.Name)
 		}
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"kaas/internal/base/container"
-	"kaas/internal/security/jaas"
+	"kaas/meta/jaas"
 )
 
 // This file has what differs in the kaas image.

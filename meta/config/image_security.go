@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/textenc"
-	"kaas/internal/security/jaas"
+	"kaas/internal/text"
+	"kaas/meta/jaas"
 )
 
 // This file turns what the start scripts of container images do for TLS and SASL into keys.
@@ -183,7 +183,7 @@ func readJAASFile(path string) (map[string][]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := textenc.Decode(string(data))
+	text, err := text.Decode(string(data))
 	if err != nil {
 		return nil, err
 	}

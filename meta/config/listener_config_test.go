@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/textenc"
-	"kaas/internal/security/jaas"
+	"kaas/internal/text"
+	"kaas/meta/jaas"
 )
 
 const (
@@ -174,7 +174,7 @@ func TestUsersOfAJAASFile(t *testing.T) {
 	for listener, users := range map[string]string{"A": `user_a="x;}//\"";`, "B": `user_b="y";`, "C": ";"} {
 		expectValues(t, b.ForListener(listener).ForMechanism("PLAIN"), map[string]string{jaasKey: plainModule + users})
 	}
-	b, _, err = loadWithFiles(t, map[string]string{"jaas": textenc.ByteOrderMark + "KafkaServer{" + plainModule + `user_a="x";};`}, slices.Clone(env)...)
+	b, _, err = loadWithFiles(t, map[string]string{"jaas": text.ByteOrderMark + "KafkaServer{" + plainModule + `user_a="x";};`}, slices.Clone(env)...)
 	if err != nil {
 		t.Fatal(err)
 	}

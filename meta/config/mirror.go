@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/boundedregex"
+	"kaas/internal/boundedregex"
 )
 
 // The topic key of mirroring, and its values.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/boundedregex"
+	"kaas/internal/boundedregex"
 )
 
 // NamedKeys are the keys of configurations that have a name: those of groups and

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"kaas/internal/archive/objstore"
+	"kaas/internal/objstore"
 )
 
 const (

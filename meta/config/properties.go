@@ -11,8 +11,8 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/textenc"
+	"kaas/internal/limits"
+	"kaas/internal/text"
 )
 
 // This file reads the format of java.util.Properties.load. The Go libraries for it differ from
@@ -57,22 +57,22 @@ func readSmallFile(path string) ([]byte, error) {
 }
 
 func parseProperties(data []byte) ([]property, error) {
-	text, err := textenc.Decode(string(data))
+	content, err := text.Decode(string(data))
 	if err != nil {
 		return nil, err
 	}
-	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
+	content = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(content)
 	var (
 		properties    []property
 		logical       strings.Builder
 		number, first int
 	)
 	// The added line end closes a continuation at the end of the file.
-	for line := range strings.SplitSeq(text+"\n", "\n") {
+	for line := range strings.SplitSeq(content+"\n", "\n") {
 		number++
-		line = textenc.TrimMark(line) // files that were concatenated have a mark in the middle
+		line = text.TrimMark(line) // files that were concatenated have a mark in the middle
 		if !utf8.ValidString(line) {
-			line = textenc.DecodeLatin1(line) // the encoding of java.util.Properties
+			line = text.DecodeLatin1(line) // the encoding of java.util.Properties
 		}
 		line = strings.TrimLeft(line, propertiesSpace)
 		if logical.Len() == 0 {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"kaas/internal/base/textenc"
+	"kaas/internal/text"
 )
 
 func propertyMap(data []byte) (map[string]string, error) {
@@ -31,7 +31,7 @@ func inUTF16(order binary.AppendByteOrder, text string) []byte {
 // The expected values are those of java.util.Properties.load.
 func TestPropertiesAreReadAsInJava(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]map[string]string{
+	for content, want := range map[string]map[string]string{
 		"a=1\nb:2\nc 3\nd\t = \f4\ne":   {"a": "1", "b": "2", "c": "3", "d": "4", "e": ""},
 		"a==1\nb : =2\nc = 3 # 4 ":      {"a": "=1", "b": "=2", "c": "3 # 4 "},
 		"a=1\na=2":                      {"a": "2"},
@@ -52,15 +52,15 @@ func TestPropertiesAreReadAsInJava(t *testing.T) {
 		"a=${b}\nb=${a}":                {"a": "${b}", "b": "${a}"},
 	} {
 		for name, data := range map[string][]byte{
-			"LF":       []byte(text),
-			"CRLF":     []byte(strings.ReplaceAll(text, "\n", "\r\n")),
-			"CR":       []byte(strings.ReplaceAll(text, "\n", "\r")),
-			"BOM":      []byte(textenc.ByteOrderMark + text),
-			"UTF-16LE": inUTF16(binary.LittleEndian, textenc.ByteOrderMark+strings.ReplaceAll(text, "\n", "\r\n")),
-			"UTF-16BE": inUTF16(binary.BigEndian, textenc.ByteOrderMark+text),
+			"LF":       []byte(content),
+			"CRLF":     []byte(strings.ReplaceAll(content, "\n", "\r\n")),
+			"CR":       []byte(strings.ReplaceAll(content, "\n", "\r")),
+			"BOM":      []byte(text.ByteOrderMark + content),
+			"UTF-16LE": inUTF16(binary.LittleEndian, text.ByteOrderMark+strings.ReplaceAll(content, "\n", "\r\n")),
+			"UTF-16BE": inUTF16(binary.BigEndian, text.ByteOrderMark+content),
 		} {
 			if got, err := propertyMap(data); err != nil || !maps.Equal(got, want) {
-				t.Errorf("%q in %s: %q, %v; want %q", text, name, got, err, want)
+				t.Errorf("%q in %s: %q, %v; want %q", content, name, got, err, want)
 			}
 		}
 	}
@@ -68,7 +68,7 @@ func TestPropertiesAreReadAsInJava(t *testing.T) {
 
 func TestPropertiesInUTF8AndLatin1(t *testing.T) {
 	t.Parallel()
-	got, err := propertyMap([]byte("a=Z\xfcrich\nb=Zürich\n" + textenc.ByteOrderMark + "c=3"))
+	got, err := propertyMap([]byte("a=Z\xfcrich\nb=Zürich\n" + text.ByteOrderMark + "c=3"))
 	if want := map[string]string{"a": "Zürich", "b": "Zürich", "c": "3"}; err != nil || !maps.Equal(got, want) {
 		t.Errorf("%q, %v", got, err)
 	}
@@ -76,7 +76,7 @@ func TestPropertiesInUTF8AndLatin1(t *testing.T) {
 
 func TestDamagedPropertiesAreAnError(t *testing.T) {
 	t.Parallel()
-	wide := string(inUTF16(binary.LittleEndian, textenc.ByteOrderMark+"a=1\r\n"))
+	wide := string(inUTF16(binary.LittleEndian, text.ByteOrderMark+"a=1\r\n"))
 	for text, want := range map[string]string{
 		"a=1\nb=C:\\users\\secret": `line 2: \u`,
 		"a=\\u123":                 `line 1: \u`,

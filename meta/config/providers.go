@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/limits"
-	"kaas/internal/base/textenc"
+	"kaas/internal/limits"
+	"kaas/internal/text"
 )
 
 // Config providers (KIP-297, KIP-421, KIP-887, KIP-993) replace ${provider:key} and
@@ -186,7 +186,7 @@ func provideFile(_ *input, allowed *string, dir, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return textenc.Decode(string(data))
+	return text.Decode(string(data))
 }
 
 // checkProviderPath checks path against allowed.paths, with symbolic links resolved on both sides.

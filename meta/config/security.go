@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/security/jaas"
+	"kaas/meta/jaas"
 )
 
 // StandardAuthorizer is the class name of Kafka's authorizer, whose decisions

@@ -14,30 +14,30 @@ GOSEC_ALLOW += $(addsuffix :internal/testkit/kubeenv/,G112 G204 G404)
 GOSEC_ALLOW += $(addsuffix :internal/testkit/s3env/,G112 G204 G404)
 GOSEC_ALLOW += G204:internal/testkit/clouddisk/ G204:internal/testkit/delaylink/
 # Random numbers that protect nothing, such as jitter.
-GOSEC_ALLOW += G404:admin/remote.go G404:internal/base/loopback/ G404:logstore/ G404:internal/storage/ G404:internal/cluster/assignment/ G404:internal/archive/httpstore/backoff.go G404:internal/service/console/page_produce.go
-GOSEC_ALLOW += G404:internal/base/schemaids/
+GOSEC_ALLOW += G404:admin/remote.go G404:internal/loopback/ G404:logstore/ G404:internal/storage/ G404:cluster/assignment/ G404:archive/httpstore/backoff.go G404:console/page_produce.go
+GOSEC_ALLOW += G404:registry/schemaids/
 # Content-MD5 is the checksum that all S3 servers and Azure verify.
-GOSEC_ALLOW += G401:internal/archive/httpstore/checksum.go G501:internal/archive/httpstore/checksum.go
+GOSEC_ALLOW += G401:archive/httpstore/checksum.go G501:archive/httpstore/checksum.go
 # Confluent's clients know a schema by its MD5. Ids rely on SHA-256.
-GOSEC_ALLOW += G401:internal/registry/state/schema.go G501:internal/registry/state/schema.go
+GOSEC_ALLOW += G401:registry/state/schema.go G501:registry/state/schema.go
 # The broker's group may use its files. Those with credentials have the mode 0600.
-GOSEC_ALLOW += G302:internal/base/vfs/ G302:internal/cluster/sharedvolume/start.go
+GOSEC_ALLOW += G302:internal/vfs/ G302:cluster/sharedvolume/start.go
 # A deposed broker executes its own binary with its own arguments.
 GOSEC_ALLOW += G204:cmd/kaas/cluster.go G702:cmd/kaas/cluster.go
 # kaas bench executes kaas-bench with its own arguments.
 GOSEC_ALLOW += G204:cmd/kaas/bench.go G702:cmd/kaas/bench.go
 # gomponents has escaped the page, and the index is checked on the line before.
-GOSEC_ALLOW += G705:internal/service/console/transfer.go G602:internal/tools/kafkaimport/kraft/records.go
+GOSEC_ALLOW += G705:console/transfer.go G602:cmd/kaas/kafkaimport/kraft/records.go
 # The cancel functions are kept in a struct.
 GOSEC_ALLOW += G118:coord/shard.go G118:logstore/healer/healer.go
 # A download outlives the caller that began it, because others wait for it too.
-GOSEC_ALLOW += G118:internal/message/schema/registry.go
+GOSEC_ALLOW += G118:registry/serde/registry.go
 # Names of keys and messages that look like credentials.
-GOSEC_ALLOW += $(addprefix G101:,auth/sasl/oauthbearer.go internal/service/clientconfig/keys.go internal/k8s/userkeys/key_secrets.go meta/config/image_security.go meta/config/safeguards.go internal/archive/objstore/url.go)
+GOSEC_ALLOW += $(addprefix G101:,auth/sasl/oauthbearer.go auth/clientconfig/keys.go kube/userkeys/key_secrets.go meta/config/image_security.go meta/config/safeguards.go internal/objstore/url.go)
 # The TLS versions come from ssl.enabled.protocols.
-GOSEC_ALLOW += G402:internal/security/tlsconfig/options.go
+GOSEC_ALLOW += G402:auth/tlsconfig/options.go
 # A client verifies the chain and the host name itself, by the rules of Java.
-GOSEC_ALLOW += G402:internal/security/tlsconfig/client.go
+GOSEC_ALLOW += G402:auth/tlsconfig/client.go
 
 # Checks the packages of this module that kaas and kaas-bench are built from.
 ## Checks: gosec on the packages of the binaries

@@ -16,7 +16,7 @@ $(filter-out nightly-race nightly-loops,$(NIGHTLY)): export KAAS_NIGHTLY = 1
 
 nightly-unit: model
 	$(TEST) -count=1 -timeout 30m $(PACKAGES_AT_ONCE) $$($(GO) list ./... | grep -vx kaas/logstore)
-	$(TEST) -count=1 -v -run TestStoreThatHangs ./internal/server -hang.for=1m
+	$(TEST) -count=1 -v -run TestStoreThatHangs ./server -hang.for=1m
 	$(TEST) -count=1 -v -run TestExtremeRequests ./cmd/kaas -extreme.for=1m -extreme.seed=0
 
 # Every crash point, and a failure of every operation. The searches over transfers between brokers

@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kaas/e2e/process"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/kubeenv"
 	"kaas/meta"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"kaas/e2e/process"
-	"kaas/internal/base/parallel"
+	"kaas/internal/parallel"
 	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/kubeenv"
 	"kaas/internal/testkit/testutil"

@@ -6,7 +6,7 @@ package allowance
 import (
 	"context"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 // Allowance is a part of a share with a queue of its own. A nil Allowance has no limit.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 func TestOversizedWorkTakesTurnsBesideACache(t *testing.T) {

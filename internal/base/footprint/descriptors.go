@@ -1,6 +1,6 @@
 package footprint
 
-import "kaas/internal/base/limits"
+import "kaas/internal/limits"
 
 // Descriptors divides an open file limit. Clients get what everything else leaves, so that leaked
 // connections cannot take a partition offline. Without a limit, all parts are 0.

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 // UsedEnd returns the offset after the last one that the bytes [start, size) of f may have used, so

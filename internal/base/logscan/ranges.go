@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 )
 
 // maxRanges bounds what is kept for a segment. Further damage is joined with the last range, and so

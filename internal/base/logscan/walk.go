@@ -8,7 +8,7 @@ import (
 	"math"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 )
 
 const (

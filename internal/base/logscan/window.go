@@ -5,9 +5,9 @@ import (
 	"io"
 	"syscall"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 )
 
 const pageBytes = vfs.DirectAlignment

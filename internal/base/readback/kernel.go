@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // MayBeCached is false if no page of a file is in the page cache, as after a reboot. Reads of the

@@ -21,8 +21,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/crc32c"
-	"kaas/internal/base/vfs"
+	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/base/atomicfile"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // Ensure is Check for a synced file that nobody writes. If the disk differs, it durably replaces

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/base/textenc"
+	"kaas/internal/text"
 )
 
 const day = 24 * time.Hour
@@ -29,8 +29,8 @@ var (
 
 // Parse reads a date with an optional time and zone, a Unix time, or an age before now. Without
 // a zone, that of now applies. Text that has two plausible meanings is an error.
-func Parse(text string, now time.Time) (at time.Time, err error) {
-	trimmed := strings.Join(strings.Fields(textenc.TrimMark(text)), " ")
+func Parse(content string, now time.Time) (at time.Time, err error) {
+	trimmed := strings.Join(strings.Fields(text.TrimMark(content)), " ")
 	if number := numberPattern.FindStringSubmatch(trimmed); number != nil {
 		at, err = parseUnixTime(number[1] != "", number[2], number[3], now)
 	} else if age, ok := parseAge(trimmed); ok {
@@ -39,7 +39,7 @@ func Parse(text string, now time.Time) (at time.Time, err error) {
 		at, err = parseDate(strings.ToUpper(trimmed), now.Location())
 	}
 	if err != nil {
-		return time.Time{}, fmt.Errorf("%q %w", text, err)
+		return time.Time{}, fmt.Errorf("%q %w", content, err)
 	}
 	return at, nil
 }

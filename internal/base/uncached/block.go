@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // Tested reports whether dir is on a type of file system on which kaas's tests show that an open

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // BlockBytes is the unit of a direct read or write.

@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"time"
 
-	"kaas/internal/base/pace"
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
+	"kaas/cluster/assignment"
+	"kaas/internal/clock"
+	"kaas/netio/peer"
 	"kaas/obs"
 )
 
@@ -65,9 +65,9 @@ func (j Joiner) proveWith(ctx context.Context, other *assignment.Incarnation, fi
 	}()
 	err := j.attempt(ctx, other)
 	first <- err
-	backoff := pace.Backoff{First: firstRetry, Max: longestRetry}
+	backoff := clock.Backoff{First: firstRetry, Max: longestRetry}
 	warnings := obs.Limited{Every: time.Minute}
-	for err != nil && !errors.Is(err, ErrStale) && pace.Sleep(ctx, backoff.Next()) {
+	for err != nil && !errors.Is(err, ErrStale) && clock.Sleep(ctx, backoff.Next()) {
 		warnings.Warn(j.Logger, "the fence is not proved with another broker yet; retrying",
 			"node", other.NodeID, "error", err)
 		err = j.attempt(ctx, other)

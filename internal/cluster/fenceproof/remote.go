@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/peer"
+	"kaas/cluster/assignment"
+	"kaas/netio/peer"
 )
 
 // servedSteps bounds the threads that wait for a volume that hangs. A joining broker has one step

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"kaas/internal/base/uncached"
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/obs"
 )
 

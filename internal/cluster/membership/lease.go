@@ -1,5 +1,5 @@
 // Package membership describes a broker's Lease without Kubernetes' types, so that the server and
-// the controller do not link client-go. internal/k8s/brokerlease implements it.
+// the controller do not link client-go. cluster/lease implements it.
 package membership
 
 import (
@@ -8,8 +8,8 @@ import (
 	"net"
 	"time"
 
-	"kaas/internal/base/lineage"
-	"kaas/internal/cluster/assignment"
+	"kaas/cluster/assignment"
+	"kaas/internal/lineage"
 	"kaas/meta/config"
 )
 

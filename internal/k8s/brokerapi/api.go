@@ -7,30 +7,30 @@ import (
 	"log/slog"
 
 	"kaas/auth"
-	"kaas/internal/base/lineage"
-	"kaas/internal/cluster/assignment"
+	"kaas/cluster/assignment"
+	"kaas/cluster/lease"
 	"kaas/internal/cluster/membership"
-	"kaas/internal/k8s/brokerlease"
-	"kaas/internal/k8s/kubeclient"
-	"kaas/internal/k8s/kubestore"
-	"kaas/internal/k8s/resourcecache"
-	"kaas/internal/k8s/userkeys"
+	"kaas/internal/lineage"
+	"kaas/kube/apistore"
+	"kaas/kube/cache"
+	"kaas/kube/client"
+	"kaas/kube/userkeys"
 	"kaas/meta/config"
 	"kaas/obs"
 )
 
 // API is one broker's use of the API server. server.Kubernetes describes its methods.
 type API struct {
-	Client *kubeclient.Client
+	Client *client.Client
 	Config *config.Broker
 	Logger *slog.Logger
 }
 
 func (a API) Namespace() string { return a.Client.Namespace }
 
-func (a API) OpenResources(metrics *obs.Registry) (resourcecache.RemoteStore, error) {
-	options := kubestore.Options{Client: a.Client, Config: a.Config, Logger: a.Logger}
-	store, err := kubestore.Open(options)
+func (a API) OpenResources(metrics *obs.Registry) (cache.RemoteStore, error) {
+	options := apistore.Options{Client: a.Client, Config: a.Config, Logger: a.Logger}
+	store, err := apistore.Open(options)
 	if err != nil {
 		return nil, err
 	}
@@ -46,15 +46,15 @@ func (a API) UserKeys(file string) auth.DerivedKeys {
 }
 
 func (a API) ExpectedCluster(ctx context.Context) (lineage.Cluster, error) {
-	return brokerlease.Expected(ctx, a.Client, a.Config)
+	return lease.Expected(ctx, a.Client, a.Config)
 }
 
-func (a API) ForgetCommand() string { return brokerlease.ForgetCommand(a.Client, a.Config) }
+func (a API) ForgetCommand() string { return lease.ForgetCommand(a.Client, a.Config) }
 
 func (a API) AwaitNodeID(ctx context.Context, log assignment.Log, waiting func(string)) error {
-	return brokerlease.AwaitNodeID(ctx, a.Client, a.Config, log, waiting)
+	return lease.AwaitNodeID(ctx, a.Client, a.Config, log, waiting)
 }
 
 func (a API) StartLease(o membership.Options) membership.Lease {
-	return brokerlease.Start(a.Client, o)
+	return lease.Start(a.Client, o)
 }

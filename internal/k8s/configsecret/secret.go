@@ -8,7 +8,7 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/base/limits"
+	"kaas/internal/limits"
 	"kaas/meta"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/group"
-	"kaas/internal/message/schema"
-	"kaas/internal/share/sharestate"
+	"kaas/coord/group"
+	"kaas/coord/share"
 	"kaas/meta"
+	"kaas/registry/serde"
 )
 
 // readInternal returns the name of a record's type and the structs of its key and value.
@@ -26,7 +26,7 @@ func internalFormat(topic string) readInternal {
 	case meta.TransactionStateTopic:
 		return readTransaction
 	case meta.ShareGroupStateTopic:
-		return sharestate.DecodeRecord
+		return share.DecodeRecord
 	}
 	return nil
 }
@@ -56,14 +56,14 @@ func decodeInternal(r *Record, read readInternal) error {
 	return err
 }
 
-func asJSON(tree any) (*schema.Decoded, error) {
+func asJSON(tree any) (*serde.Decoded, error) {
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(tree); err != nil {
 		return nil, err
 	}
-	return &schema.Decoded{Format: "internal", JSON: []byte(strings.TrimSpace(text.String()))}, nil
+	return &serde.Decoded{Format: "internal", JSON: []byte(strings.TrimSpace(text.String()))}, nil
 }
 
 // treeOf writes topic ids as Kafka's tools do, and states by their names.

@@ -9,7 +9,7 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
-	"kaas/internal/message/schema"
+	"kaas/registry/serde"
 )
 
 // Record shares its bytes with whoever has read it.
@@ -25,7 +25,7 @@ type Record struct {
 type Field struct {
 	Raw []byte
 	// Decoded is nil if Raw stands for itself.
-	Decoded *schema.Decoded
+	Decoded *serde.Decoded
 	// Problem says why bytes that look encoded are not decoded.
 	Problem error
 }
@@ -41,9 +41,9 @@ func (f *Field) Text() []byte {
 // Decoder decodes records.
 type Decoder struct {
 	// Registry may be nil.
-	Registry *schema.Registry
+	Registry *serde.Registry
 	// Viewer is nil if the caller may use every schema of the registry.
-	Viewer *schema.Viewer
+	Viewer *serde.Viewer
 	// MaxBytes is the largest key or value that is decoded.
 	MaxBytes int
 }
@@ -59,9 +59,9 @@ func (d Decoder) Decode(ctx context.Context, r *Record) (unavailable error) {
 	if d.Registry == nil {
 		return nil
 	}
-	roles := [...]schema.Role{schema.Key, schema.Value}
+	roles := [...]serde.Role{serde.Key, serde.Value}
 	for i, f := range [...]*Field{&r.Key, &r.Value} {
-		part := schema.Part{Topic: r.Topic, Role: roles[i], Data: f.Raw, Headers: r.Headers, Viewer: d.Viewer}
+		part := serde.Part{Topic: r.Topic, Role: roles[i], Data: f.Raw, Headers: r.Headers, Viewer: d.Viewer}
 		if !part.NamesSchema() {
 			continue
 		}
@@ -69,12 +69,12 @@ func (d Decoder) Decode(ctx context.Context, r *Record) (unavailable error) {
 			continue
 		}
 		decoded, err := d.Registry.Decode(ctx, part)
-		if errors.Is(err, schema.ErrPlain) {
+		if errors.Is(err, serde.ErrPlain) {
 			continue
 		}
 		if f.Problem = err; err == nil {
 			f.Decoded = &decoded
-		} else if errors.Is(err, schema.ErrUnavailable) {
+		} else if errors.Is(err, serde.ErrUnavailable) {
 			unavailable = err
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/message/schema"
+	"kaas/registry/serde"
 )
 
 var errNoRegistry = errors.New("it seems to have a schema; set schema.registry.url")
@@ -24,8 +24,8 @@ func (d Decoder) Undecoded(r *Record) error {
 		return r.Problem()
 	}
 	const longBytes = 8 // a key of this size is more likely a number
-	key := schema.Part{Role: schema.Key, Data: r.Key.Raw, Headers: r.Headers}
-	value := schema.Part{Role: schema.Value, Data: r.Value.Raw, Headers: r.Headers}
+	key := serde.Part{Role: serde.Key, Data: r.Key.Raw, Headers: r.Headers}
+	value := serde.Part{Role: serde.Value, Data: r.Value.Raw, Headers: r.Headers}
 	if value.NamesSchema() || len(key.Data) != longBytes && key.NamesSchema() {
 		return errNoRegistry
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/archive/bucket"
+	"kaas/archive/bucket"
 	"kaas/internal/base/absence"
 	"kaas/meta"
 )

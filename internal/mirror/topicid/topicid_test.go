@@ -8,11 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/archive/bucket"
+	"kaas/archive/bucket"
+	"kaas/cluster/assignment"
 	"kaas/internal/base/absence"
-	"kaas/internal/base/vfs"
-	"kaas/internal/cluster/assignment"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"kaas/internal/cluster/assignment"
-	"kaas/internal/cluster/lifecycle"
-	"kaas/internal/service/trash"
+	"kaas/cluster/assignment"
+	"kaas/cluster/lifecycle"
+	"kaas/cluster/trash"
 	"kaas/kube/filestore"
 	"kaas/logstore"
 	"kaas/meta"

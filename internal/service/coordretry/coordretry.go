@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/pace"
+	"kaas/internal/clock"
 )
 
 // Retriable reports whether err has one of the codes for which clients find the coordinator again.
@@ -24,10 +24,10 @@ func Retriable(err error) bool {
 func Do[T any](ctx context.Context, timeout time.Duration, attempt func() (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	backoff := pace.Backoff{First: 20 * time.Millisecond, Max: 500 * time.Millisecond}
+	backoff := clock.Backoff{First: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 	for {
 		result, err := attempt()
-		if !Retriable(err) || !pace.Sleep(ctx, backoff.Next()) {
+		if !Retriable(err) || !clock.Sleep(ctx, backoff.Next()) {
 			return result, err
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/k8s/crd"
 	"kaas/internal/service/kinds"
 	"kaas/internal/testkit/testutil"
+	"kaas/kube/crd"
 	"kaas/meta"
 )
 
@@ -82,7 +82,7 @@ func TestEveryKindIsComplete(t *testing.T) {
 			t.Errorf("%s needs its fields in meta/fields.go", name)
 		}
 		if crd.SchemaOf(name) == nil {
-			t.Errorf("%s needs a description in internal/k8s/crd/kinds.go", name)
+			t.Errorf("%s needs a description in kube/crd/kinds.go", name)
 		}
 		if !regexp.MustCompile(`(?m)^#+ .*\b` + string(name) + `\b`).MatchString(docs) {
 			t.Errorf("%s needs a section in docs/resources.md", name)

@@ -7,7 +7,7 @@ import (
 
 	"kaas/internal/base/millis"
 	"kaas/meta/config"
-	"kaas/obs/profiling"
+	"kaas/server/profiling"
 )
 
 // inUse is set while a broker pushes profiles. A process has only one CPU profiler, and its

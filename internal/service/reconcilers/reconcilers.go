@@ -9,12 +9,12 @@ import (
 	"strings"
 
 	"kaas/auth"
-	"kaas/internal/base/limits"
-	"kaas/internal/service/capacity"
+	"kaas/auth/quota"
+	"kaas/internal/limits"
 	"kaas/kube"
 	"kaas/meta"
+	"kaas/meta/capacity"
 	"kaas/meta/config"
-	"kaas/quota"
 )
 
 // Hooks connect the reconcilers to a broker in the same process. Each may be nil.

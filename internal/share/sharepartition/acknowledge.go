@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/share/sharestate"
+	"kaas/coord/share"
 )
 
 // The types of acknowledgement, with the numbers of the protocol.
@@ -80,7 +80,7 @@ func (p *Partition) Acknowledge(member string, acks []Ack, nowMs int64) (WriteID
 		}
 		first := max(a.First, p.start)
 		if n := len(ranges) - 1; n >= 0 && ranges[n].Last == first { // CheckAcks lets neighbours share an offset
-			if ranges[n].State != sharestate.Acquired {
+			if ranges[n].State != share.Acquired {
 				return 0, refuse(kerr.InvalidRecordState, "Offset %d is acknowledged twice.", first)
 			}
 			ranges[n].Last--
@@ -96,13 +96,13 @@ func (p *Partition) Acknowledge(member string, acks []Ack, nowMs int64) (WriteID
 			if t == Renew && !p.Config.RenewEnabled {
 				return 0, refuse(kerr.InvalidRecordState, "The group may not renew locks. Set share.renew.acknowledge.enable to allow it.")
 			}
-			ranges, first = append(ranges, sharestate.Batch{First: first, Last: last, State: requested[t]}), last+1
+			ranges, first = append(ranges, share.Batch{First: first, Last: last, State: requested[t]}), last+1
 		}
 	}
 	p.ranges = ranges
 	var id WriteID
-	p.edit(ranges, func(s *span, r sharestate.Batch) {
-		if r.State == sharestate.Acquired {
+	p.edit(ranges, func(s *span, r share.Batch) {
+		if r.State == share.Acquired {
 			s.deadlineMs = nowMs + p.Config.LockDurationMs
 			p.deadlineMs = min(p.deadlineMs, s.deadlineMs)
 		} else {
@@ -113,12 +113,12 @@ func (p *Partition) Acknowledge(member string, acks []Ack, nowMs int64) (WriteID
 }
 
 // requested is the state that each type of acknowledgement asks for.
-var requested = [...]sharestate.DeliveryState{
-	Gap:     sharestate.Archived,
-	Accept:  sharestate.Acknowledged,
-	Release: sharestate.Available,
-	Reject:  sharestate.Archiving,
-	Renew:   sharestate.Acquired,
+var requested = [...]share.DeliveryState{
+	Gap:     share.Archived,
+	Accept:  share.Acknowledged,
+	Release: share.Available,
+	Reject:  share.Archiving,
+	Renew:   share.Acquired,
 }
 
 // checkLocks checks that the member holds each record of a that is not before the start offset.
@@ -142,15 +142,15 @@ func (p *Partition) ReleaseMember(member string) WriteID {
 	var id WriteID
 	for i := range p.spans {
 		if s := &p.spans[i]; s.locked() && s.member == member {
-			id = p.propose(s, sharestate.Available)
+			id = p.propose(s, share.Available)
 		}
 	}
 	return id
 }
 
 // propose puts a change of a locked span into the next write.
-func (p *Partition) propose(s *span, state sharestate.DeliveryState) WriteID {
-	s.rejected = state == sharestate.Archiving
+func (p *Partition) propose(s *span, state share.DeliveryState) WriteID {
+	s.rejected = state == share.Archiving
 	s.next = p.endDelivery(s, state)
 	s.write, s.dirty, p.dirty = p.nextWrite, true, true
 	return s.write
@@ -158,17 +158,17 @@ func (p *Partition) propose(s *span, state sharestate.DeliveryState) WriteID {
 
 // endDelivery applies the delivery limit and the dead-letter setting to the state that a delivery
 // ends with. It takes back the count of a delivery that does not count.
-func (p *Partition) endDelivery(s *span, state sharestate.DeliveryState) sharestate.DeliveryState {
-	if state == sharestate.Available && s.onlyCopies {
+func (p *Partition) endDelivery(s *span, state share.DeliveryState) share.DeliveryState {
+	if state == share.Available && s.onlyCopies {
 		s.count--
 		s.onlyCopies = false // a failed write ends the delivery a second time
 		return state
 	}
-	if state == sharestate.Available && s.count >= p.Config.DeliveryCountLimit {
-		state = sharestate.Archiving
+	if state == share.Available && s.count >= p.Config.DeliveryCountLimit {
+		state = share.Archiving
 	}
-	if state == sharestate.Archiving && !p.Config.DeadLetters {
-		return sharestate.Archived
+	if state == share.Archiving && !p.Config.DeadLetters {
+		return share.Archived
 	}
 	return state
 }
@@ -191,9 +191,9 @@ func (p *Partition) Expire(nowMs int64) (records int64) {
 		case s.deadlineMs > nowMs:
 			p.deadlineMs = min(p.deadlineMs, s.deadlineMs)
 		default:
-			s.unlock(p.endDelivery(s, sharestate.Available))
+			s.unlock(p.endDelivery(s, share.Available))
 			s.dirty, p.dirty = true, true
-			p.deadLetters = p.deadLetters || s.state == sharestate.Archiving
+			p.deadLetters = p.deadLetters || s.state == share.Archiving
 			records += s.size()
 		}
 	}

@@ -1,7 +1,7 @@
 // Package sharepartition decides which records of one partition the members of one share group get.
 //
 // A Partition is a state machine without I/O, clocks or goroutines, and is not safe for concurrent use.
-// Its owner reads the log, passes the time, and carries its writes to a sharestate.Store. Times are
+// Its owner reads the log, passes the time, and carries its writes to a share.Store. Times are
 // milliseconds on any monotonic clock.
 //
 // After each call that changes the partition, the owner

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/share/sharestate"
+	"kaas/coord/share"
 )
 
 var testConfig = Config{LockDurationMs: 1000, DeliveryCountLimit: 5, MaxRecordLocks: 100, RenewEnabled: true}
@@ -18,7 +18,7 @@ var testConfig = Config{LockDurationMs: 1000, DeliveryCountLimit: 5, MaxRecordLo
 type owner struct {
 	t        testing.TB
 	p        *Partition
-	store    sharestate.Memory
+	store    share.Memory
 	log      []LogBatch
 	logStart int64
 	logEnd   int64
@@ -29,14 +29,14 @@ type owner struct {
 
 type pendingWrite struct {
 	id     WriteID
-	change sharestate.State
+	change share.State
 }
 
 // newOwner starts a group at offset 0 of a log such as "0-9 10-19! 20", where ! marks an aborted batch.
 func newOwner(t testing.TB, config Config, log string) *owner {
 	o := &owner{t: t, p: &Partition{Config: config}}
 	o.setLog(log)
-	o.store.Initialize(sharestate.Key{}, 1, 0, o.succeeds)
+	o.store.Initialize(share.Key{}, 1, 0, o.succeeds)
 	o.restart()
 	return o
 }
@@ -69,8 +69,8 @@ func (o *owner) offsets(text string) (first, last int64) {
 	return first, last
 }
 
-func (o *owner) stored() (state sharestate.State) {
-	o.store.Read(sharestate.Key{}, o.epoch, func(s sharestate.State, err *kerr.Error) { o.succeeds(err); state = s })
+func (o *owner) stored() (state share.State) {
+	o.store.Read(share.Key{}, o.epoch, func(s share.State, err *kerr.Error) { o.succeeds(err); state = s })
 	return state
 }
 
@@ -78,7 +78,7 @@ func (o *owner) stored() (state sharestate.State) {
 func (o *owner) restart() {
 	o.epoch++
 	if state := o.stored(); Rewound(state, o.logEnd) {
-		o.store.Initialize(sharestate.Key{}, state.StateEpoch, o.logEnd, o.succeeds)
+		o.store.Initialize(share.Key{}, state.StateEpoch, o.logEnd, o.succeeds)
 	}
 	o.p, o.writes = New(o.p.Config, o.stored(), o.logEnd), nil
 }
@@ -94,7 +94,7 @@ func (o *owner) finish(i int, applied, committed bool) WriteID {
 	w := o.writes[i]
 	o.writes = slices.Delete(o.writes, i, i+1)
 	if applied {
-		o.store.Write(sharestate.Key{}, w.change, o.succeeds)
+		o.store.Write(share.Key{}, w.change, o.succeeds)
 	}
 	o.p.Written(w.id, committed)
 	return w.id
@@ -115,7 +115,7 @@ func (o *owner) read(offset int64) []LogBatch {
 }
 
 // fetch also checks that the batches after the horizon make no difference.
-func (o *owner) fetch(f Fetch) []sharestate.Batch {
+func (o *owner) fetch(f Fetch) []share.Batch {
 	for previous := int64(-1); ; {
 		offset, ok := o.p.NextOffset()
 		if !ok || offset == previous {
@@ -146,7 +146,7 @@ func (o *owner) fetch(f Fetch) []sharestate.Batch {
 }
 
 // show writes ranges as "0-9x1 12x2", with the delivery count after the x.
-func show(ranges []sharestate.Batch) string {
+func show(ranges []share.Batch) string {
 	var words []string
 	for _, r := range ranges {
 		word := fmt.Sprint(r.First)

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"slices"
 
-	"kaas/internal/share/sharestate"
+	"kaas/coord/share"
 )
 
 const (
@@ -38,7 +38,7 @@ type Partition struct {
 	Config Config
 
 	// epochs has the fields of the loaded state that each write repeats.
-	epochs sharestate.State
+	epochs share.State
 
 	// Records before start are finished. Records from end on have not been delivered.
 	start, end int64
@@ -52,14 +52,14 @@ type Partition struct {
 
 	// Buffers that calls reuse.
 	spare  []span
-	ranges []sharestate.Batch
+	ranges []share.Batch
 }
 
 // Rewound reports whether the group has consumed beyond the end of the log, so that the log must have lost
 // records. The owner then initializes the stored state again at logEnd, with the same state epoch, or the
 // group would skip the records that get those offsets next. A start offset that an administrator has put
 // beyond the end has no batches, and stays.
-func Rewound(stored sharestate.State, logEnd int64) bool {
+func Rewound(stored share.State, logEnd int64) bool {
 	return stored.StartOffset > logEnd && len(stored.Batches) > 0
 }
 
@@ -67,13 +67,13 @@ func Rewound(stored sharestate.State, logEnd int64) bool {
 //
 // The start offset must not be NoOffset. The owner resolves it by the group's reset strategy and stores it
 // first. Otherwise a restart would resolve it again, and skip records that are not acknowledged.
-func New(config Config, stored sharestate.State, logEnd int64) *Partition {
+func New(config Config, stored share.State, logEnd int64) *Partition {
 	if stored.StartOffset < 0 {
 		panic("sharepartition: the start offset is not resolved")
 	}
 	p := &Partition{
 		Config:     config,
-		epochs:     sharestate.State{StateEpoch: stored.StateEpoch, LeaderEpoch: stored.LeaderEpoch, CreatedMs: stored.CreatedMs},
+		epochs:     share.State{StateEpoch: stored.StateEpoch, LeaderEpoch: stored.LeaderEpoch, CreatedMs: stored.CreatedMs},
 		start:      stored.StartOffset,
 		end:        stored.StartOffset,
 		nextWrite:  1,
@@ -84,10 +84,10 @@ func New(config Config, stored sharestate.State, logEnd int64) *Partition {
 			p.spans = append(p.spans, span{first: p.end, last: b.First - 1})
 		}
 		s := span{first: b.First, last: b.Last, status: status{unit: unit{b.First, b.Last - b.First + 1}, count: b.DeliveryCount}}
-		if b.State != sharestate.Acquired {
+		if b.State != share.Acquired {
 			s.state = b.State
 		}
-		if s.state == sharestate.Archiving {
+		if s.state == share.Archiving {
 			s.rejected, p.deadLetters = s.count < config.DeliveryCountLimit, true
 		}
 		p.spans, p.end = append(p.spans, s), b.Last+1
@@ -95,7 +95,7 @@ func New(config Config, stored sharestate.State, logEnd int64) *Partition {
 	// Offsets beyond the end of the log will belong to new records. Only a higher delivery count replaces
 	// what the store has about them.
 	p.editRange(logEnd, math.MaxInt64, func(s *span) {
-		if s.state != sharestate.Available {
+		if s.state != share.Available {
 			s.status = status{unit: s.unit, count: nextCount(s.count), dirty: true}
 			p.dirty = true
 		}
@@ -107,7 +107,7 @@ func New(config Config, stored sharestate.State, logEnd int64) *Partition {
 var (
 	partitionBytes = int(reflect.TypeFor[Partition]().Size())
 	spanBytes      = int(reflect.TypeFor[span]().Size())
-	rangeBytes     = int(reflect.TypeFor[sharestate.Batch]().Size())
+	rangeBytes     = int(reflect.TypeFor[share.Batch]().Size())
 )
 
 // MemoryBytes is the partition's size in the heap. It takes constant time.

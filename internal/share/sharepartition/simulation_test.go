@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"kaas/internal/share/sharestate"
+	"kaas/coord/share"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -123,7 +123,7 @@ func (s *simulation) someFetch(member string) Fetch {
 	return Fetch{Member: member, MaxRecords: 1 + s.random.Int32N(30), BatchSize: s.random.Int32N(20), RecordLimit: s.random.IntN(2) == 0}
 }
 
-func (s *simulation) delivered(member string, ranges []sharestate.Batch) {
+func (s *simulation) delivered(member string, ranges []share.Batch) {
 	for _, b := range ranges {
 		for offset := b.First; offset <= b.Last; offset++ {
 			r := &s.records[offset]
@@ -235,7 +235,7 @@ func (s *simulation) copyLetters() {
 func (s *simulation) crash() {
 	for _, w := range s.writes {
 		if s.random.IntN(2) == 0 {
-			s.store.Write(sharestate.Key{}, w.change, s.succeeds)
+			s.store.Write(share.Key{}, w.change, s.succeeds)
 		}
 	}
 	s.restart()
@@ -315,10 +315,10 @@ func TestMemoryIsBounded(t *testing.T) {
 func steadyState() func() {
 	config := testConfig
 	config.MaxRecordLocks = 10_000
-	p := New(config, sharestate.State{}, 0)
+	p := New(config, share.State{}, 0)
 	f := Fetch{Member: "m", MaxRecords: 500, BatchSize: 500, Batches: make([]LogBatch, 5)}
 	acks := []Ack{{Types: []int8{Accept}}}
-	var ranges []sharestate.Batch
+	var ranges []share.Batch
 	return func() {
 		f.Offset, _ = p.NextOffset()
 		for i := range f.Batches {

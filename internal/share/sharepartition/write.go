@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/share/sharestate"
+	"kaas/coord/share"
 )
 
 // WriteID numbers the writes of a partition, from 1.
@@ -13,7 +13,7 @@ type WriteID uint64
 
 // TakeWrite returns all changes since the last call as one argument for Store.Write. id is 0 if there are
 // none. Any number of writes may be in flight, and their outcomes may arrive in any order.
-func (p *Partition) TakeWrite() (id WriteID, change sharestate.State) {
+func (p *Partition) TakeWrite() (id WriteID, change share.State) {
 	if !p.dirty {
 		return 0, change
 	}
@@ -22,15 +22,15 @@ func (p *Partition) TakeWrite() (id WriteID, change sharestate.State) {
 	var complete int64
 	for i := range p.spans {
 		s := &p.spans[i]
-		b := sharestate.Batch{First: s.first, Last: s.last, State: s.outcome(), DeliveryCount: s.count}
+		b := share.Batch{First: s.first, Last: s.last, State: s.outcome(), DeliveryCount: s.count}
 		if finished(b.State) {
 			complete += s.size()
 		}
 		if !s.dirty {
 			continue
 		}
-		if b.State == sharestate.Acquired { // expired, and acquired again since
-			b.State, b.DeliveryCount = sharestate.Available, s.count-1
+		if b.State == share.Acquired { // expired, and acquired again since
+			b.State, b.DeliveryCount = share.Available, s.count-1
 		}
 		change.Batches, s.dirty = appendRange(change.Batches, 0, b), false
 	}
@@ -48,7 +48,7 @@ func (p *Partition) Written(id WriteID, committed bool) {
 		case s.write == 0 || s.write != id:
 		case committed:
 			s.unlock(s.next)
-			p.deadLetters = p.deadLetters || s.state == sharestate.Archiving
+			p.deadLetters = p.deadLetters || s.state == share.Archiving
 		default:
 			s.write, s.next, s.rejected = 0, 0, false
 			p.deadlineMs = min(p.deadlineMs, s.deadlineMs)
@@ -92,7 +92,7 @@ func (p *Partition) TakeDeadLetters() []DeadLetter {
 	p.deadLetters = false
 	var letters []DeadLetter
 	for i := range p.spans {
-		if s := &p.spans[i]; s.state == sharestate.Archiving && !s.taken {
+		if s := &p.spans[i]; s.state == share.Archiving && !s.taken {
 			s.taken = true
 			letters = append(letters, DeadLetter{First: s.first, Last: s.last, DeliveryCount: s.count, Rejected: s.rejected})
 		}
@@ -104,7 +104,7 @@ func (p *Partition) TakeDeadLetters() []DeadLetter {
 func (p *Partition) DeadLettered(first, last int64) {
 	p.editRange(first, last, func(s *span) {
 		if s.taken {
-			s.status = status{unit: s.unit, state: sharestate.Archived, count: s.count, dirty: true}
+			s.status = status{unit: s.unit, state: share.Archived, count: s.count, dirty: true}
 			p.dirty = true
 		}
 	})

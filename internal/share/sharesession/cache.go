@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 // The epochs that open and close a session.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/budget"
+	"kaas/internal/budget"
 )
 
 func partitions(indexes ...int32) (all []Partition) {

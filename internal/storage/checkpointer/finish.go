@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/locallog"
+	"kaas/internal/vfs"
+	"kaas/logstore/partition"
 )
 
 // Finish writes all that lets the next recovery read nothing of a log. The log must be synced, and
 // take no more appends. The result is the log's line in the file of a clean stop.
-func Finish(l *locallog.Log) (line []int64, err error) {
+func Finish(l *partition.Log) (line []int64, err error) {
 	if err := WriteSeals(l); err != nil { // first, because the recovery begins behind the snapshot
 		return nil, err
 	}
@@ -38,13 +38,13 @@ func Finish(l *locallog.Log) (line []int64, err error) {
 	return append(line, int64(lastEpoch)), nil
 }
 
-func writeFinal(c locallog.Checkpoint, final locallog.Final) error {
+func writeFinal(c partition.Checkpoint, final partition.Final) error {
 	l, g := c.Log(), final.Active
 	if l.DurableOffset() < final.End {
-		return fmt.Errorf("%w: offsets from %d on are not durable", locallog.ErrStorage, l.DurableOffset())
+		return fmt.Errorf("%w: offsets from %d on are not durable", partition.ErrStorage, l.DurableOffset())
 	}
 	if l.Synced() < final.End {
-		return locallog.ErrNotInFiles
+		return partition.ErrNotInFiles
 	}
 	if final.Snapshot != nil {
 		if g.HasTxnIndex {
@@ -64,7 +64,7 @@ func writeFinal(c locallog.Checkpoint, final locallog.Final) error {
 		}
 	}
 	// Final may have added an entry to the time index of a log that needed no checkpoint.
-	rest := locallog.ActiveIndex{
+	rest := partition.ActiveIndex{
 		Segment:     g,
 		Entries:     g.Writable(),
 		FromOffsets: g.WrittenOffsets,

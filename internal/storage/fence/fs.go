@@ -4,7 +4,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // FS returns a file system that changes nothing after the guard has failed, and that reads the

@@ -6,16 +6,16 @@ package handover
 import (
 	"path/filepath"
 
-	"kaas/internal/base/vfs"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/locallog"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
 )
 
 // Write makes the directory of a paused and synced log complete by itself, so that its next holder
 // reads nothing of the log. Nothing that it writes is wrong if the log stays.
-func Write(l *locallog.Log) error {
+func Write(l *partition.Log) error {
 	stop, err := checkpointer.Finish(l)
 	if err != nil {
 		return err
@@ -28,9 +28,9 @@ func Write(l *locallog.Log) error {
 
 // WriteBounds is for a paused and synced log that leaves although Write has failed. It records the
 // offsets that are known without writing any other file.
-func WriteBounds(l *locallog.Log) error { return write(l, nil) }
+func WriteBounds(l *partition.Log) error { return write(l, nil) }
 
-func write(l *locallog.Log, stop []int64) error {
+func write(l *partition.Log, stop []int64) error {
 	edit := l.BeginEditAnyway()
 	defer edit.End()
 	h := recovery.Handover{

@@ -5,10 +5,10 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/locallog"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // recallCopyBytes bounds the size of a file that Recall copies.
@@ -24,7 +24,7 @@ const recallCopyBytes = 4 << 20
 // So the new holder makes those first changes soon, while the other node is most likely alive. It
 // opens the files to which it will append, and replaces by a copy those that it will replace or
 // remove. Segments are too large for that, so their deletion can still wait.
-func Recall(l *locallog.Log) error {
+func Recall(l *partition.Log) error {
 	var entries []vfs.Entry
 	err := exclusively(l, func(int64) (err error) {
 		entries, err = l.Env.FS.List(l.Path())
@@ -44,7 +44,7 @@ func Recall(l *locallog.Log) error {
 
 // exclusively keeps out all other writers of the files that recallFile copies. It does not call
 // work if the log is offline or closed.
-func exclusively(l *locallog.Log, work func(activeBase int64) error) error {
+func exclusively(l *partition.Log, work func(activeBase int64) error) error {
 	x := l.BeginExclusive()
 	defer x.End()
 	list := l.Segments() // before Err, so that it is not empty

@@ -1,9 +1,9 @@
 package logend
 
 import (
-	"kaas/internal/base/contain"
 	"kaas/internal/base/millis"
-	"kaas/internal/storage/commit"
+	"kaas/internal/contain"
+	"kaas/logstore/commit"
 )
 
 // FlushDue counts appended records against flush.messages and flush.ms. It says whether to commit

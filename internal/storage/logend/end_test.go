@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/vfs"
-	"kaas/internal/storage/commit"
+	"kaas/internal/vfs"
+	"kaas/logstore/commit"
 	"kaas/logstore/groupcommit"
 	"kaas/logstore/layout"
 	"kaas/logstore/mark"

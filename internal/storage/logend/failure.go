@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 var (

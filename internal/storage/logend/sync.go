@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"kaas/internal/storage/commit"
 	"kaas/internal/storage/tail"
+	"kaas/logstore/commit"
 	"kaas/logstore/mark"
 	"kaas/logstore/segment"
 )

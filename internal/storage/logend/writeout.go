@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
-	"kaas/internal/storage/commit"
 	"kaas/internal/storage/tail"
+	"kaas/logstore/commit"
 	"kaas/logstore/segment"
 )
 

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/limits"
-	"kaas/internal/base/vfs"
+	"kaas/internal/bufpool"
+	"kaas/internal/limits"
+	"kaas/internal/vfs"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/budget"
+	"kaas/internal/bufpool"
 )
 
 // testLog is a file, and the owner of its buffer. Each byte follows from its position.

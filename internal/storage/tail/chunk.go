@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/bufpool"
+	"kaas/internal/budget"
+	"kaas/internal/bufpool"
 )
 
 // Chunk holds the whole batches from a position of a log's file on. It only grows.

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/budget"
-	"kaas/internal/base/bufpool"
-	"kaas/internal/base/parallel"
+	"kaas/internal/budget"
+	"kaas/internal/bufpool"
+	"kaas/internal/parallel"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/vfs"
+	"kaas/internal/vfs"
 )
 
 // Error is the result of a replay that has written and synced all but the last batches of a log.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/cluster/sharedvolume"
+	"kaas/cluster/sharedvolume"
 	"kaas/internal/testkit/testutil"
 )
 

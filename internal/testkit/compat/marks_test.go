@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/offsetmark"
+	"kaas/coord/offsetmark"
 	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"

@@ -10,12 +10,12 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/base/remotelog"
-	"kaas/internal/base/vfs"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/recovery"
+	"kaas/logstore/remotelog"
 )
 
 // A release without tiering would move the log start to the first local segment, and the archiver of the next

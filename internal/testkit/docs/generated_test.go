@@ -8,7 +8,7 @@ import (
 
 	"kaas/admin"
 	"kaas/broker"
-	"kaas/internal/k8s/crd"
+	"kaas/kube/crd"
 )
 
 const repository = "../../.."
@@ -17,7 +17,7 @@ const repository = "../../.."
 // With KAAS_GENERATE=1 (make generate) it writes the files.
 func TestGeneratedDocuments(t *testing.T) {
 	t.Parallel()
-	limits, err := Limits("../../base/limits")
+	limits, err := Limits("../../limits")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// limit is one evaluated constant of internal/base/limits.
+// limit is one evaluated constant of internal/limits.
 type limit struct {
 	name, value string
 	doc         string // the first paragraph of its comment
@@ -29,7 +29,7 @@ func (l limit) description() (string, error) {
 	return upperFirst(text), nil
 }
 
-// Limits returns docs/reference/limits.md, given the source directory of internal/base/limits.
+// Limits returns docs/reference/limits.md, given the source directory of internal/limits.
 func Limits(dir string) ([]byte, error) {
 	rest, err := readLimits(dir)
 	if err != nil {
@@ -104,13 +104,13 @@ func readLimits(dir string) ([]limit, error) {
 	return all, nil
 }
 
-// durationImporter provides time.Duration and its units, which is all that internal/base/limits
+// durationImporter provides time.Duration and its units, which is all that internal/limits
 // imports. Type-checking the real package from source would take seconds.
 type durationImporter struct{}
 
 func (durationImporter) Import(path string) (*types.Package, error) {
 	if path != "time" {
-		return nil, fmt.Errorf("internal/base/limits may import only time, not %s", path)
+		return nil, fmt.Errorf("internal/limits may import only time, not %s", path)
 	}
 	pkg := types.NewPackage("time", "time")
 	duration := types.NewNamed(types.NewTypeName(token.NoPos, pkg, "Duration", nil), types.Typ[types.Int64], nil)

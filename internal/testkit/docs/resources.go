@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/k8s/crd"
 	"kaas/internal/service/kinds"
+	"kaas/kube/crd"
 )
 
 // Resources returns the page of the resources' fields, from the descriptions in the CRDs. If the

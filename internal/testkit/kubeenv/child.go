@@ -4,7 +4,7 @@ import (
 	"os"
 	"os/exec"
 
-	"kaas/internal/base/childproc"
+	"kaas/internal/childproc"
 )
 
 // child is a server process whose output goes to a file.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/loopback"
+	"kaas/internal/loopback"
 )
 
 // Options selects the optional parts of a control plane.

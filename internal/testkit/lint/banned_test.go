@@ -24,10 +24,10 @@ var bans = []ban{
 		why: "there is one logger, log/slog"},
 	{pkg: "log/slog", calls: []string{"Info", "Warn", "Error", "Debug", "Log", "LogAttrs", "Default", "SetDefault"}, tests: true,
 		why: "loggers are passed in; there is no global one"},
-	{pkg: "kaas/internal/storage/locallog", calls: []string{"ForTests"},
+	{pkg: "kaas/logstore/partition", calls: []string{"ForTests"},
 		why: "ForTests is for tests; change a log through a locallog.Edit"},
 	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd", "codec/guard.go",
-		"internal/server/memory.go", "internal/base/bufpool/huge.go", "internal/testkit/liveheap"},
+		"server/memory.go", "internal/bufpool/huge.go", "internal/testkit/liveheap"},
 		why: "a full collection stalls the data path"},
 }
 

@@ -43,7 +43,7 @@ var (
 
 	// logReaders are in internal/base but know the log's file formats, so they count as storage.
 	logReaders = dirs("internal/base/absence", "internal/base/logscan",
-		"internal/base/remotelog")
+		"logstore/remotelog")
 	base    = dirs("internal/base", "internal/jsontree").without(logReaders)
 	bottom  = union(base, dirs("obs", "codec/batch"))
 	storage = union(dirs("logstore", "internal/storage"), logReaders)
@@ -68,7 +68,7 @@ func TestPackagesAreGrouped(t *testing.T) {
 		path := strings.Split(dir, "/")
 		grouped := topLevel("kaas/" + dir)
 		if path[0] == "internal" {
-			grouped = dir == "internal/server" || len(path) >= 3 && slices.Contains(groups, path[1])
+			grouped = dir == "server" || len(path) >= 3 && slices.Contains(groups, path[1])
 		}
 		if !grouped {
 			t.Errorf("package %s belongs below one of internal/%v", dir, groups)

@@ -12,41 +12,41 @@ var libraries = map[string]group{
 	"golang.org/x/sync":      module,
 	"golang.org/x/sys":       module,
 	"github.com/google/uuid": module,
-	"golang.org/x/text":      dirs("internal/base/textenc"),
+	"golang.org/x/text":      dirs("internal/text"),
 
 	"github.com/twmb/franz-go/pkg/kbin": speaksKafka,
 	"github.com/twmb/franz-go/pkg/kerr": speaksKafka,
 	"github.com/twmb/franz-go/pkg/kmsg": speaksKafka,
-	"github.com/twmb/franz-go/pkg/sr":   union(drivers, dirs("internal/message/schema", "internal/tools")),
+	"github.com/twmb/franz-go/pkg/sr":   union(drivers, dirs("registry/serde", "internal/tools")),
 	"github.com/twmb/franz-go":          kafkaClients,
 
 	"github.com/panjf2000/gnet":          dirs("netio"),
 	"github.com/klauspost/compress":      dirs("codec/batch", "internal/archive"),
 	"github.com/pierrec/lz4":             dirs("codec/batch"),
 	"github.com/VictoriaMetrics/metrics": dirs("obs"),
-	"github.com/grafana/pyroscope-go":    dirs("obs/profiling"),
+	"github.com/grafana/pyroscope-go":    dirs("server/profiling"),
 
-	"k8s.io/utils/third_party/forked/golang/btree": dirs("internal/registry/state"),
+	"k8s.io/utils/third_party/forked/golang/btree": dirs("registry/state"),
 
 	"k8s.io":                       dirs("internal/k8s"),
 	"sigs.k8s.io/yaml":             module.without(components, dirs("broker", "admin")),
 	"go.yaml.in/yaml":              dirs("kube/filestore"),
 	"github.com/fsnotify/fsnotify": dirs("kube/filestore"),
-	"github.com/aws":               dirs("internal/archive/s3store", "internal/service/clientconfig"),
-	"github.com/Azure":             dirs("internal/archive/azurestore"),
+	"github.com/aws":               dirs("archive/s3store", "auth/clientconfig"),
+	"github.com/Azure":             dirs("archive/azurestore"),
 	"github.com/go-jose/go-jose":   dirs("internal/security"),
-	"maragu.dev/gomponents":        dirs("internal/service/console"),
+	"maragu.dev/gomponents":        dirs("console"),
 
 	"github.com/google/cel-go":         dirs("policy", "internal/message"),
 	"github.com/bufbuild/protocompile": schemaFormats,
 	"github.com/santhosh-tekuri":       schemaFormats,
 	"github.com/dlclark/regexp2":       schemaFormats,
 	"google.golang.org/genproto":       schemaFormats,
-	"google.golang.org/protobuf":       union(schemaFormats, dirs("internal/service/telemetry")),
+	"google.golang.org/protobuf":       union(schemaFormats, dirs("broker/telemetry")),
 
-	"github.com/spf13/pflag":            dirs("cmd", "internal/tools/flagerror"),
+	"github.com/spf13/pflag":            dirs("cmd", "internal/flags"),
 	"github.com/spf13/cobra":            dirs("cmd", "bench", "internal/tools"),
-	"golang.org/x/oauth2":               dirs("internal/service/clientconfig"),
+	"golang.org/x/oauth2":               dirs("auth/clientconfig"),
 	"golang.org/x/term":                 dirs("internal/tools"),
 	"github.com/hanwen/go-fuse":         dirs("internal/testkit/clouddisk", "internal/testkit/stalefs"),
 	"github.com/google/pprof":           dirs("bench"),
@@ -55,11 +55,11 @@ var libraries = map[string]group{
 }
 
 // schemaFormats are the packages that parse schemas.
-var schemaFormats = dirs("internal/message/schema", "internal/registry/format")
+var schemaFormats = dirs("registry/serde", "registry/format")
 
 // kafkaClients are the packages that may connect to brokers.
 var kafkaClients = union(drivers, dirs("internal/tools", "internal/mirror",
-	"internal/service/console", "internal/service/clientconfig", "internal/testkit/harness"))
+	"console", "auth/clientconfig", "internal/testkit/harness"))
 
 // speaksKafka are the packages that may know Kafka's requests and error codes.
 var speaksKafka = module.without(storage, dirs("netio", "obs", "meta", "auth", "quota", "policy", "kube"))
@@ -97,11 +97,11 @@ func TestLibrariesStayBehindTheirPackages(t *testing.T) {
 func TestMisplacedLibrariesAreRefused(t *testing.T) {
 	t.Parallel()
 	for pkg, path := range map[string]string{
-		"kaas/kube":     "k8s.io/client-go/rest",
-		"kaas/logstore": "github.com/twmb/franz-go/pkg/kmsg",
-		"kaas/group":    "github.com/twmb/franz-go/pkg/kgo",
-		"kaas/broker":   "github.com/panjf2000/gnet/v2",
-		"kaas/cmd/kaas": "example.com/unlisted",
+		"kaas/kube":        "k8s.io/client-go/rest",
+		"kaas/logstore":    "github.com/twmb/franz-go/pkg/kmsg",
+		"kaas/coord/group": "github.com/twmb/franz-go/pkg/kgo",
+		"kaas/broker":      "github.com/panjf2000/gnet/v2",
+		"kaas/cmd/kaas":    "example.com/unlisted",
 	} {
 		if libraryAllowed(pkg, path) {
 			t.Errorf("%s may import %s", pkg, path)

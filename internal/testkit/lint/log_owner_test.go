@@ -47,7 +47,7 @@ var (
 // listChanges returns the places that change a segment list without the right to.
 func listChanges(files []*sourceFile) (places []token.Position) {
 	for _, f := range files {
-		inOwner := f.dir == "internal/storage/locallog"
+		inOwner := f.dir == "logstore/partition"
 		for _, decl := range f.ast.Decls {
 			fn, ok := decl.(*ast.FuncDecl)
 			if !ok || f.test || inOwner && receiver(fn) == "segmentList" {
@@ -97,7 +97,7 @@ func TestOneTypeChangesTheSegmentList(t *testing.T) {
 		"func (l *Log) f() { l.Segments().All[0] = nil }":             true,
 		"func f() { _ = segment.List{} }":                             true,
 	} {
-		example := parsed(t, "internal/storage/locallog", "package locallog\n"+text)
+		example := parsed(t, "logstore/partition", "package locallog\n"+text)
 		if got := listChanges([]*sourceFile{example}); (len(got) > 0) != refused {
 			t.Errorf("%s: refused at %v", text, got)
 		}

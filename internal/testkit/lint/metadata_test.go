@@ -12,7 +12,7 @@ import (
 // link-local address. A package whose tests name a bucket and can reach the SDK must switch that step off.
 func TestTestsAskNoMetadataAddress(t *testing.T) {
 	t.Parallel()
-	linksSDK := map[string]bool{"internal/archive/s3store": true}
+	linksSDK := map[string]bool{"archive/s3store": true}
 	for grown := true; grown; {
 		grown = false
 		for _, f := range sources(t) {

@@ -11,21 +11,21 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/registry/rest"
-	"kaas/internal/registry/service"
-	"kaas/internal/registry/state"
+	"kaas/registry"
+	"kaas/registry/rest"
+	"kaas/registry/state"
 )
 
 // Registry is one broker's registry.
 type Registry struct {
 	Log     *Log
-	Service *service.Service
+	Service *registry.Service
 	// Handler trusts every caller.
 	Handler http.Handler
 }
 
 // New returns an empty registry. It sets the Log of the options, and a Logger if they have none.
-func New(o service.Options) *Registry { return NewLog().Broker(o) }
+func New(o registry.Options) *Registry { return NewLog().Broker(o) }
 
 // Entry is a record at its offset.
 type Entry struct {
@@ -33,7 +33,7 @@ type Entry struct {
 	state.Record
 }
 
-// Log is the topic _schemas with its leader. It implements service.Log.
+// Log is the topic _schemas with its leader. It implements registry.Log.
 type Log struct {
 	image atomic.Pointer[state.Image]
 
@@ -54,36 +54,36 @@ func NewLog() *Log {
 }
 
 // Broker returns a registry that always has the log's newest image.
-func (l *Log) Broker(o service.Options) *Registry { return l.broker(o, l) }
+func (l *Log) Broker(o registry.Options) *Registry { return l.broker(o, l) }
 
 // LaggingBroker returns a registry whose image moves only when it catches up or submits a change.
-func (l *Log) LaggingBroker(o service.Options) *Registry {
+func (l *Log) LaggingBroker(o registry.Options) *Registry {
 	f := &follower{log: l}
 	f.image.Store(l.Image())
 	return l.broker(o, f)
 }
 
-func (l *Log) broker(o service.Options, view service.Log) *Registry {
+func (l *Log) broker(o registry.Options, view registry.Log) *Registry {
 	o.Log = view
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := service.New(o)
+	s := registry.New(o)
 	handler := rest.New(rest.Options{Service: s, Logger: o.Logger, ClusterID: "test-cluster", Version: "test"})
 	return &Registry{Log: l, Service: s, Handler: handler}
 }
 
-// Fail makes CatchUp and Submit return err, such as service.ErrNoLeader, until it is called with nil.
+// Fail makes CatchUp and Submit return err, such as registry.ErrNoLeader, until it is called with nil.
 func (l *Log) Fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failure = err
 }
 
-// Image implements service.Log.
+// Image implements registry.Log.
 func (l *Log) Image() *state.Image { return l.image.Load() }
 
-// CatchUp implements service.Log.
+// CatchUp implements registry.Log.
 func (l *Log) CatchUp(context.Context) (*state.Image, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -93,7 +93,7 @@ func (l *Log) CatchUp(context.Context) (*state.Image, error) {
 	return l.Image(), nil
 }
 
-// Submit implements service.Log.
+// Submit implements registry.Log.
 func (l *Log) Submit(_ context.Context, change []byte) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

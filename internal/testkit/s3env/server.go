@@ -13,8 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/base/childproc"
-	"kaas/internal/base/loopback"
+	"kaas/internal/childproc"
+	"kaas/internal/loopback"
 )
 
 // Kind is an implementation of S3 or of Azure Blob Storage.

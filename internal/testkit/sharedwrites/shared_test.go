@@ -19,10 +19,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/batch"
-	"kaas/internal/server"
 	"kaas/internal/testkit/sharedwrites/record"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
+	"kaas/server"
 )
 
 // requests of a load are recorded on each loop.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 )
 
 // SampleBatch is a batch of one record of 64 bytes.

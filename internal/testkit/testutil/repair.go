@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"kaas/internal/base/crc32c"
+	"kaas/internal/crc32c"
 )
 
 // RepairBatches returns a copy of mutated record batches with the right magic, lengths and CRCs,

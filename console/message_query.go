@@ -1,0 +1,166 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"kaas/console/records"
+	"kaas/internal/base/timetext"
+)
+
+// consoleMergedPartitions is the most partitions of one page. Its links have an offset for each.
+const consoleMergedPartitions = 1000
+
+// The messages page has these parameters besides those of its form:
+//
+//	after    a cursor; read forward from it
+//	before   a cursor; read backward from it
+//	tail     read backward from the ends down to after
+//
+// A cursor has an offset for each partition of the page.
+
+func messagesForm(query url.Values) *form {
+	return newForm("messages", "Show", query,
+		field{Name: "name", Kind: hiddenField},
+		field{Name: "search", Label: "Search", Hint: `text, or a filter such as value.amount > 100`, Wide: true},
+		field{Name: "by", Label: "By", Options: []string{"auto", "text", "regex", "key", "header", "filter"}},
+		field{Name: "partition", Label: "Partition", Hint: "all", Size: 6},
+		field{Name: "from", Label: "From offset or time", Hint: "1200, 2h or 2026-01-31 12:00", Size: 26},
+		field{Name: "format", Label: "Show as", Options: []string{"auto", "text", "json", "hex"}})
+}
+
+// formQuery leaves out the position and the counts.
+func formQuery(query url.Values) url.Values {
+	kept := url.Values{}
+	for _, f := range messagesForm(query).Fields {
+		if f.Value != "" {
+			kept.Set(f.Name, f.Value)
+		}
+	}
+	return kept
+}
+
+func parseMessageQuery(query url.Values, partitions int) (q messageQuery, err error) {
+	if q.Search, err = parseSearch(query.Get("by"), query.Get("search")); err != nil {
+		return q, err
+	}
+	first := int32(0)
+	if text := strings.TrimSpace(query.Get("partition")); text != "" && text != "all" {
+		if first, err = parsePartition(text, partitions); err != nil {
+			return q, err
+		}
+		partitions = 1
+	} else if partitions > consoleMergedPartitions {
+		return q, fmt.Errorf("at most %d partitions are merged; choose one, or use kaas consume", consoleMergedPartitions)
+	}
+	from := strings.TrimSpace(query.Get("from"))
+	offset := int64(unset)
+	if from != "" {
+		if offset, q.TimeMs, err = parsePosition(from); err != nil {
+			return q, err
+		}
+	}
+	q.Raw, q.Backward = query.Get("format") == "hex", query.Has("tail") || query.Has("before") || from == "" && !query.Has("after")
+	if q.Backward {
+		offset, q.TimeMs = unset, nil
+	}
+	lows, lowErr := parseCursor(query.Get("after"), partitions, offset)
+	highs, highErr := parseCursor(query.Get("before"), partitions, unset)
+	if lowErr != nil || highErr != nil {
+		return q, errors.New("the position in the link is damaged; choose Show to start again")
+	}
+	for i := range lows {
+		q.Spans = append(q.Spans, span{Partition: first + int32(i), Low: lows[i], High: highs[i], From: lows[i]})
+	}
+	return q, nil
+}
+
+var (
+	// fieldCondition begins as value.amount > 100 does.
+	fieldCondition = regexp.MustCompile(`^[\s(!]*(value|key|headers)[.\[]\S*\s*(==|!=|<|>)`)
+	filterVariable = regexp.MustCompile(`\b(value|key|headers|topic|partition|offset|timestamp)\b`)
+	filterOperator = regexp.MustCompile(`==|!=|[<>(]| in `)
+)
+
+// isFilter also takes a broken comparison of a field for a filter, so that its error is shown.
+func isFilter(text string) bool {
+	if !filterVariable.MatchString(text) || !filterOperator.MatchString(text) {
+		return false
+	}
+	_, err := records.Compile(records.Query{Filter: text}, consoleDecodeBytes)
+	return err == nil || fieldCondition.MatchString(text)
+}
+
+func parseSearch(by, text string) (q records.Query, _ error) {
+	if (by == "" || by == "auto") && isFilter(text) {
+		by = "filter"
+	}
+	switch by {
+	case "", "auto", "text":
+		q.Text, q.IgnoreCase = text, true
+	case "regex":
+		q.Regexp = text
+	case "key":
+		q.Key = text
+	case "header":
+		q.Header = text
+	case "filter":
+		q.Filter = strings.TrimSpace(text)
+	default:
+		return q, errors.New("a search is by text, regex, key, header or filter")
+	}
+	_, err := records.Compile(q, consoleDecodeBytes)
+	return q, err
+}
+
+func parsePartition(text string, partitions int) (int32, error) {
+	id, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || id < 0 || id >= int64(partitions) {
+		return 0, fmt.Errorf("the partition must be a number from 0 to %d", partitions-1)
+	}
+	return int32(id), nil
+}
+
+// parsePosition takes a number for an offset. The offset is unset for a time, which is UTC unless it has a zone.
+func parsePosition(text string) (offset int64, timeMs *int64, _ error) {
+	if offset, err := strconv.ParseInt(text, 10, 64); err == nil && offset >= 0 {
+		return offset, nil, nil
+	}
+	at, err := timetext.Parse(text, time.Now().UTC())
+	if err != nil {
+		return unset, nil, fmt.Errorf("%.100q is neither an offset nor a time such as 2026-01-31 12:00:00, 90m or @1769860800", text)
+	}
+	return unset, new(max(at.UnixMilli(), 0)), nil
+}
+
+const cursorBase = 36 // the cursor of many partitions must fit an HTTP header
+
+// cursorOf leaves out the offsets that a failed partition has not resolved.
+func cursorOf[T any](spans []T, offset func(T) int64) string {
+	texts := make([]string, len(spans))
+	for i, s := range spans {
+		if n := offset(s); n >= 0 {
+			texts[i] = strconv.FormatInt(n, cursorBase)
+		}
+	}
+	return strings.Join(texts, ".")
+}
+
+func parseCursor(cursor string, partitions int, missing int64) ([]int64, error) {
+	offsets, texts := make([]int64, partitions), strings.Split(cursor, ".")
+	for i := range offsets {
+		if offsets[i] = missing; i < len(texts) && texts[i] != "" {
+			n, err := strconv.ParseUint(texts[i], cursorBase, 63)
+			if err != nil {
+				return nil, err
+			}
+			offsets[i] = int64(n)
+		}
+	}
+	return offsets, nil
+}

@@ -1,4 +1,0 @@
-// Package kubeclient connects to a Kubernetes API server, from a kubeconfig file or from inside a
-// pod. All components of a process share one Client, so that they share its connections and its
-// count of requests.
-package kubeclient

@@ -1,0 +1,71 @@
+package restorenote
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"kaas/internal/base/uncached"
+	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
+)
+
+func TestFormat1(t *testing.T) {
+	want := Note{RestoredMs: 1799000060000, CutMs: 1799000000000}
+	stored, err := os.ReadFile(filepath.Join("testdata", Name))
+	testutil.Must(t, err)
+	if got := want.Encode(); string(got) != string(stored) {
+		t.Errorf("encoded as %q, want %q", got, stored)
+	}
+	got, err := Read(uncached.At(vfs.OS, "testdata"), filepath.Join("testdata", Name))
+	if err != nil || got == nil || *got != want {
+		t.Errorf("read %v, %v, want %v", got, err, want)
+	}
+}
+
+func TestOnlyAMissingFileMeansNoRestore(t *testing.T) {
+	root := t.TempDir()
+	volume, path := uncached.At(vfs.OS, root), filepath.Join(root, Name)
+	if note, err := Read(volume, path); note != nil || err != nil {
+		t.Errorf("without the file: %v, %v", note, err)
+	}
+	whole := string(Note{RestoredMs: 22, CutMs: 11}.Encode())
+	for _, content := range []string{
+		"", whole[:len(whole)-1], "2" + whole[1:], strings.Replace(whole, "011 ", "012 ", 1),
+	} {
+		testutil.Must(t, os.WriteFile(path, []byte(content), 0o600))
+		if _, err := Read(volume, path); err == nil || !strings.Contains(err.Error(), Name) {
+			t.Errorf("%q: got %v, want an error that names the file", content, err)
+		}
+	}
+}
+
+func TestTopicNameIsFixed(t *testing.T) {
+	const want = "kaas-restored-ab000000000000000000000000000001"
+	if got := TopicName([16]byte{0: 0xab, 15: 1}); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestTopicHasItsNoteAfterTheEarlierOnes(t *testing.T) {
+	dir := t.TempDir()
+	volume := uncached.At(vfs.OS, dir)
+	write := func(name string, content []byte) {
+		testutil.Must(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
+	}
+	for id, restoredMs := range map[byte]int64{1: 20, 2: 40, 3: 10, 4: 30} {
+		write(TopicName([16]byte{id}), Note{RestoredMs: restoredMs}.Encode())
+	}
+	write(TopicName([16]byte{5})+".tmp", nil)
+	for id, want := range map[byte][]Note{3: {{10, 0}}, 4: {{10, 0}, {20, 0}, {30, 0}}, 5: nil} {
+		if got, err := ReadTopic(volume, dir, [16]byte{id}); err != nil || !slices.Equal(got, want) {
+			t.Errorf("topic %d: got %v, %v, want %v", id, got, err, want)
+		}
+	}
+	write(TopicName([16]byte{3}), nil)
+	if _, err := ReadTopic(volume, dir, [16]byte{4}); err == nil {
+		t.Error("an earlier note is damaged, and there is no error")
+	}
+}

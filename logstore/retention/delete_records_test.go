@@ -1,0 +1,94 @@
+package retention_test
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
+	"kaas/logstore"
+	"kaas/logstore/layout"
+)
+
+func TestDeleteRecords(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	p := h.partition("a", func(c *logstore.Config) { c.SegmentBytes, c.FileDeleteDelayMs = 200, 0 })
+	for i := range 10 {
+		put(t, p, records(fmt.Sprint(i)))
+	}
+	if low, err := p.DeleteRecords(7); err != nil || low != 7 {
+		t.Fatalf("%d %v", low, err)
+	}
+	if _, err := p.DeleteRecords(11); !errors.Is(err, logstore.ErrOffsetOutOfRange) {
+		t.Fatalf("beyond the high watermark: %v", err)
+	}
+	if low, err := p.DeleteRecords(3); err != nil || low != 7 {
+		t.Fatalf("below the start: %d %v", low, err)
+	}
+	if _, err := read(p, 6); !errors.Is(err, logstore.ErrOffsetOutOfRange) {
+		t.Fatalf("a read below the start: %v", err)
+	}
+	expect(t, p, "7", "8", "9")
+	h.crash()
+	p = h.partition("a")
+	expect(t, p, "7", "8", "9")
+	if low, err := p.DeleteRecords(-1); err != nil || low != 10 {
+		t.Fatalf("%d %v", low, err)
+	}
+	if p.SizeBytes() != 0 {
+		t.Fatalf("all is deleted, and %d bytes are left", p.SizeBytes())
+	}
+	h.crash()
+	p = h.partition("a")
+	if r := put(t, p, records("next")); r.BaseOffset != 10 || p.LogStartOffset() != 10 {
+		t.Fatalf("%+v, start %d", r, p.LogStartOffset())
+	}
+}
+
+// What a purge covers whole goes at once; a segment that it covers in part stays whole,
+// though nobody reads what is below the start.
+func TestDeleteRecordsRemovesWholeSegments(t *testing.T) {
+	t.Parallel()
+	h := start(t, func(o *logstore.Options) { o.FS, o.Dirs = vfs.OS, []string{t.TempDir()} })
+	p := h.partition("a", func(c *logstore.Config) { c.SegmentBytes, c.FileDeleteDelayMs = 200, 0 })
+	for i := range 10 {
+		put(t, p, records(fmt.Sprint(i)))
+	}
+	var bases []int64
+	all := filepath.Join(h.options.Dirs[0], "a-0", "*.log")
+	made, err := filepath.Glob(all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	slices.Sort(made)
+	for _, path := range made {
+		base, suffix, ok := layout.ParseSegmentFile(filepath.Base(path))
+		if !ok || suffix != layout.LogSuffix {
+			t.Fatal(path)
+		}
+		bases = append(bases, base)
+	}
+	if len(bases) < 4 {
+		t.Fatalf("segments at %v", bases)
+	}
+	before := p.SizeBytes()
+	inside := bases[2] + 1 // the third segment in part
+	if low, err := p.DeleteRecords(inside); err != nil || low != inside {
+		t.Fatalf("%d %v", low, err)
+	}
+	if p.SizeBytes() >= before {
+		t.Errorf("%d of %d bytes", p.SizeBytes(), before)
+	}
+	testutil.Eventually(t, func() error {
+		left, err := filepath.Glob(all)
+		slices.Sort(left)
+		if err == nil && !slices.Equal(left, made[2:]) {
+			err = fmt.Errorf("after a purge to %d, segments at %v: %v are left", inside, bases, left)
+		}
+		return err
+	})
+}

@@ -1,0 +1,243 @@
+package avro
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"kaas/internal/jsontree"
+	"kaas/internal/limits"
+	"kaas/registry/format"
+	"kaas/registry/format/avroschema"
+)
+
+// style says how a text differs from that of Java's Schema.toString.
+type style struct {
+	// sorted orders properties, aliases and the members of objects by name.
+	sorted bool
+	// withoutJavaString drops the property that Java's code generator adds to strings and maps.
+	withoutJavaString bool
+	// resolved prints the definitions of referenced types, which otherwise stay names.
+	resolved bool
+}
+
+type printer struct {
+	style
+	of  *schema
+	out []byte
+	// printed and printedNames have the types that out defines.
+	printed      map[*avroschema.Type]bool
+	printedNames map[avroschema.Name]bool
+	// depth counts the open arrays and objects.
+	depth, deepest int
+}
+
+func (s *schema) print(how style) (string, error) {
+	p := printer{style: how, of: s, out: make([]byte, 0, len(s.text)),
+		printed: map[*avroschema.Type]bool{}, printedNames: map[avroschema.Name]bool{}}
+	p.schema(s.root, "")
+	if p.deepest > limits.AvroNesting {
+		return "", fmt.Errorf("%w: its JSON is nested more than %d levels deep", format.ErrTooComplex, limits.AvroNesting)
+	}
+	return string(p.out), nil
+}
+
+// separate adds the comma before an item that is not the first.
+func (p *printer) separate() {
+	if len(p.out) == 0 {
+		return
+	}
+	if last := p.out[len(p.out)-1]; last != '[' && last != '{' && last != ':' {
+		p.out = append(p.out, ',')
+	}
+}
+
+func (p *printer) open(bracket byte) {
+	p.separate()
+	p.out = append(p.out, bracket)
+	p.depth++
+	p.deepest = max(p.deepest, p.depth)
+}
+
+func (p *printer) close(bracket byte) {
+	p.out = append(p.out, bracket)
+	p.depth--
+}
+
+func (p *printer) text(text string) {
+	p.separate()
+	p.out = jsontree.AppendString(p.out, text)
+}
+
+func (p *printer) key(name string) {
+	p.text(name)
+	p.out = append(p.out, ':')
+}
+
+func (p *printer) textMember(name, text string) {
+	p.key(name)
+	p.text(text)
+}
+
+// member prints nothing for nil.
+func (p *printer) member(name string, v *jsontree.Value) {
+	if v != nil {
+		p.key(name)
+		how := avroschema.JavaStyle
+		how.Sorted = p.sorted
+		p.out = v.Append(p.out, how)
+		p.deepest = max(p.deepest, p.depth+v.Depth())
+	}
+}
+
+func (p *printer) list(name string, texts []string) {
+	p.key(name)
+	p.open('[')
+	for _, text := range texts {
+		p.text(text)
+	}
+	p.close(']')
+}
+
+func (p *printer) aliases(aliases []string) {
+	if len(aliases) == 0 {
+		return
+	}
+	if p.sorted {
+		aliases = slices.Sorted(slices.Values(aliases))
+	}
+	p.list("aliases", aliases)
+}
+
+func (p *printer) isDropped(property *jsontree.Value) bool {
+	return p.withoutJavaString && property.Name == "avro.java.string"
+}
+
+func (p *printer) properties(properties []*jsontree.Value) {
+	if p.sorted {
+		properties = jsontree.SortedByName(properties)
+	}
+	for _, property := range properties {
+		if !p.isDropped(property) {
+			p.member(property.Name, property)
+		}
+	}
+}
+
+func (p *printer) schema(t *avroschema.Type, namespace string) {
+	isPlain := len(t.Properties) == 0 || len(t.Properties) == 1 && p.isDropped(t.Properties[0])
+	switch {
+	case p.deepest > limits.AvroNesting:
+		// print returns an error.
+	case t.Named != nil && (p.printed[t] || t.Source != p.of.source && !p.resolved):
+		p.text(p.reference(t.Name, namespace))
+	case t.Named != nil:
+		p.definition(t, namespace)
+	case t.Kind == avroschema.Union:
+		p.open('[')
+		for _, branch := range t.Parts {
+			p.schema(branch, namespace)
+		}
+		p.close(']')
+	case t.Kind.IsPrimitive() && isPlain:
+		p.text(t.Kind.String())
+	default:
+		p.unnamedObject(t, namespace)
+	}
+}
+
+func (p *printer) unnamedObject(t *avroschema.Type, namespace string) {
+	p.open('{')
+	p.textMember("type", t.Kind.String())
+	switch t.Kind {
+	case avroschema.Array:
+		p.key("items")
+		p.schema(t.Parts[0], namespace)
+	case avroschema.Map:
+		p.key("values")
+		p.schema(t.Parts[0], namespace)
+	}
+	p.properties(t.Properties)
+	p.close('}')
+}
+
+// reference spells the name of a type for a use within the namespace. Java prints a name without
+// a namespace as it is, even where that would be read as another type. Only there it gets a dot.
+func (p *printer) reference(name avroschema.Name, namespace string) string {
+	if name.Namespace != "" {
+		return relative(name, namespace)
+	}
+	kind, isKind := avroschema.KindNamed(name.Simple)
+	inner := avroschema.Qualify(name.Simple, namespace)
+	if isKind && kind.IsPrimitive() || inner != name && p.isKnown(inner) {
+		return "." + name.Simple
+	}
+	return name.Simple
+}
+
+// isKnown reports whether a parser knows the name at the end of out.
+func (p *printer) isKnown(name avroschema.Name) bool {
+	return p.printedNames[name] || !p.resolved && p.of.imported[name]
+}
+
+// relative leaves out the namespace where a parser would add it again.
+func relative(name avroschema.Name, namespace string) string {
+	_, isKind := avroschema.KindNamed(name.Simple)
+	if name.Namespace == namespace && (!isKind || namespace == "") {
+		return name.Simple
+	}
+	return name.Namespace + "." + name.Simple
+}
+
+func (p *printer) definition(t *avroschema.Type, namespace string) {
+	p.printed[t] = true
+	p.printedNames[t.Name] = true
+	p.open('{')
+	kind := t.Kind.String()
+	if t.IsError {
+		kind = "error"
+	}
+	p.textMember("type", kind)
+	p.textMember("name", t.Name.Simple)
+	if t.Name.Namespace != namespace {
+		p.textMember("namespace", t.Name.Namespace)
+	}
+	p.member("doc", t.Doc)
+	switch t.Kind {
+	case avroschema.Fixed:
+		p.key("size")
+		p.out = strconv.AppendInt(p.out, int64(t.SizeBytes), 10)
+	case avroschema.Enum:
+		p.list("symbols", t.Symbols)
+		p.member("default", t.DefaultSymbol)
+	default:
+		p.fields(t)
+	}
+	p.properties(t.Properties)
+	aliases := make([]string, len(t.Aliases))
+	for i, alias := range t.Aliases {
+		aliases[i] = relative(alias, t.Name.Namespace)
+	}
+	p.aliases(aliases)
+	p.close('}')
+}
+
+func (p *printer) fields(record *avroschema.Type) {
+	p.key("fields")
+	p.open('[')
+	for _, field := range record.Fields {
+		p.open('{')
+		p.textMember("name", field.Name)
+		p.key("type")
+		p.schema(field.Type, record.Name.Namespace)
+		p.member("doc", field.Doc)
+		p.member("default", field.Default)
+		if field.Order != "" {
+			p.textMember("order", field.Order)
+		}
+		p.aliases(field.Aliases)
+		p.properties(field.Properties)
+		p.close('}')
+	}
+	p.close(']')
+}

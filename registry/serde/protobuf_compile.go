@@ -1,0 +1,31 @@
+package serde
+
+import (
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"kaas/registry/format"
+	"kaas/registry/format/protobuf/protofile"
+)
+
+func compileProtobuf(b *bundle) (codec, error) {
+	in := format.Input{Text: b.root.Schema, New: true}
+	for _, r := range b.references {
+		in.References = append(in.References, format.Reference{Name: r.name, Text: r.text})
+	}
+	compiled, err := protofile.Compile(in)
+	if err != nil {
+		return nil, err
+	}
+	files, err := compiled.Runtime()
+	if err != nil {
+		return nil, err
+	}
+	c := &protobufCodec{
+		ceilings:        b.ceilings,
+		types:           protobufTypes{dynamicpb.NewTypes(files)},
+		declaredEntries: compiled.DeclaredEntries,
+		sizeBytes:       b.sizeBytes + compiled.SizeBytes,
+	}
+	c.file, err = files.FindFileByPath(protofile.RootName)
+	return c, err
+}

@@ -1,0 +1,202 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/md5" // GUIDs are defined by it. Ids rely on SHA-256.
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/google/uuid"
+
+	"kaas/registry/format"
+)
+
+// Reference names a version that a schema imports. A subject without a context is in the context
+// of the importing schema.
+type Reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int32  `json:"version"`
+}
+
+// Content is all that an id stands for.
+type Content struct {
+	Type       format.Type `json:"schemaType,omitempty"`
+	References []Reference `json:"references,omitempty"`
+	Metadata   *Metadata   `json:"metadata,omitempty"`
+	RuleSet    *RuleSet    `json:"ruleSet,omitempty"`
+	Text       string      `json:"schema"`
+}
+
+// Sum is a SHA-256 hash.
+type Sum [sha256.Size]byte
+
+// canonical returns the one form of equal contents.
+func (c Content) canonical() Content {
+	c.Type = cmp.Or(c.Type, format.Avro)
+	c.Metadata = MergeMetadata(c.Metadata)
+	c.RuleSet = MergeRuleSets(c.RuleSet)
+	return c
+}
+
+// Sum is equal for equal contents. The log keeps it for deleted ids, so it must never change.
+func (c Content) Sum() (sum Sum) {
+	c = c.canonical()
+	text := c.Text
+	c.Text = ""
+	hash := sha256.New()
+	hash.Write(encode(c))
+	hash.Write([]byte(text))
+	hash.Sum(sum[:0])
+	return sum
+}
+
+// guid is the MD5 that Confluent's clients know a schema by.
+func (c Content) guid() uuid.UUID {
+	data := []byte(c.Text)
+	add := func(texts ...string) {
+		for _, text := range texts {
+			data = append(data, text...)
+		}
+	}
+	addProperties := func(properties Properties) {
+		for _, name := range slices.Sorted(maps.Keys(properties)) {
+			add(name, properties[name])
+		}
+	}
+	for _, reference := range c.References {
+		add(reference.Name, reference.Subject)
+		data = binary.BigEndian.AppendUint32(data, uint32(reference.Version))
+	}
+	if m := c.Metadata; m != nil {
+		for _, path := range slices.Sorted(maps.Keys(m.Tags)) {
+			add(path)
+			add(m.Tags[path]...)
+		}
+		addProperties(m.Properties)
+		add(m.Sensitive...)
+	}
+	if s := c.RuleSet; s != nil {
+		for _, rule := range slices.Concat(s.MigrationRules, s.DomainRules, s.EncodingRules) {
+			add(rule.Name, rule.Doc)
+			data = append(data, byte(slices.Index(ruleKinds[:], rule.Kind)))
+			data = append(data, byte(slices.Index(ruleModes[:], rule.Mode)))
+			add(rule.Type)
+			add(rule.Tags...)
+			addProperties(rule.Params)
+			add(rule.Expr, rule.OnSuccess, rule.OnFailure)
+			data = append(data, 0)
+			if rule.Disabled {
+				data[len(data)-1] = 1
+			}
+		}
+	}
+	return md5.Sum(data)
+}
+
+// Schema is an id with its content. All versions that have the id share it. It is immutable.
+type Schema struct {
+	Context    string
+	ID         int32
+	GUID       uuid.UUID
+	Type       format.Type
+	References []Reference
+	Metadata   *Metadata
+	RuleSet    *RuleSet
+	// Keys is for the one who parses the schema, so that a search need not parse it again.
+	Keys atomic.Pointer[Keys]
+
+	sum      Sum
+	identity string
+	// The text is kept only inside the JSON of a response, so that a lookup encodes nothing.
+	fields    []byte
+	textAt    int
+	textBytes int
+}
+
+// Keys are hashes of a parsed schema's Identity and LookupKey.
+type Keys struct{ Identity, Lookup Sum }
+
+func newSchema(context string, id int32, guid uuid.UUID, c Content, identity string) *Schema {
+	s := &Schema{
+		Context: context, ID: id, GUID: guid, Type: c.Type, References: c.References,
+		Metadata: c.Metadata, RuleSet: c.RuleSet, sum: c.Sum(), identity: identity, textBytes: len(c.Text),
+	}
+	s.fields = Fields(guid, c)
+	// Quotes inside of strings are escaped, and the text is the last member.
+	const member = `,"schema":"`
+	s.textAt = bytes.LastIndex(s.fields[:len(s.fields)-2], []byte(member)) + len(member) - 1
+	return s
+}
+
+// Fields returns the members of the JSON object that describes a schema, and the closing brace.
+func Fields(guid uuid.UUID, c Content) []byte {
+	object, err := json.Marshal(struct {
+		GUID uuid.UUID `json:"guid"`
+		Content
+	}{guid, c})
+	if err != nil {
+		panic(err) // It has only strings and numbers.
+	}
+	return object[1:]
+}
+
+// Fields is what the function Fields returns for the schema. The caller must not change it.
+func (s *Schema) Fields() []byte { return s.fields }
+
+// FieldsBeforeText is the part of Fields that the quoted text and the closing brace follow.
+func (s *Schema) FieldsBeforeText() []byte { return s.fields[:s.textAt] }
+
+// Quoted returns the schema's text without a copy.
+func (s *Schema) Quoted() Quoted {
+	return Quoted{JSON: s.fields[s.textAt : len(s.fields)-1], TextBytes: s.textBytes}
+}
+
+// Text returns a copy of the schema's text.
+func (s *Schema) Text() string { return s.Quoted().Text() }
+
+// Content returns what the id stands for.
+func (s *Schema) Content() Content {
+	return Content{Type: s.Type, References: s.References, Metadata: s.Metadata, RuleSet: s.RuleSet, Text: s.Text()}
+}
+
+// Sum is the Sum of the content.
+func (s *Schema) Sum() Sum { return s.sum }
+
+// means reports whether a record with this content may share the schema's id. Some registries
+// write one Avro or JSON schema with different spacing or order of keys.
+func (s *Schema) means(c Content) bool {
+	if s.sum == c.Sum() {
+		return true
+	}
+	stored := s.Content()
+	stored.Text, c.Text = sortedJSON(stored.Text), sortedJSON(c.Text)
+	return stored.Sum() == c.Sum()
+}
+
+// sortedJSON returns other texts as they are.
+func sortedJSON(text string) string {
+	decoder := json.NewDecoder(bytes.NewReader([]byte(text)))
+	decoder.UseNumber()
+	var value any
+	if !json.Valid([]byte(text)) || decoder.Decode(&value) != nil {
+		return text
+	}
+	return string(encode(value))
+}
+
+// encode returns compact JSON, in which "<" and ">" stand for themselves as in other registries.
+func encode(value any) []byte {
+	var out bytes.Buffer
+	encoder := json.NewEncoder(&out)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		panic(err) // This package encodes only what JSON can express.
+	}
+	return out.Bytes()[:out.Len()-1]
+}

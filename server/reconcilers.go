@@ -1,0 +1,41 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+
+	"kaas/internal/limits"
+	"kaas/internal/service/reconcilers"
+	"kaas/meta"
+	"kaas/meta/config"
+)
+
+// ReconcilerHooks connect the reconcilers to a broker in the same process.
+type ReconcilerHooks = reconcilers.Hooks
+
+// Reconcilers stop like the other parts of a server. Set the options before Start.
+type Reconcilers struct {
+	reconcilers.Set
+	*stopStack
+}
+
+// NewReconcilers returns reconcilers that are not running yet.
+func NewReconcilers(store meta.ResourceStore, cfg *config.Broker, logger *slog.Logger, hooks ReconcilerHooks) *Reconcilers {
+	r := &Reconcilers{reconcilers.Set{Store: store, Config: cfg, Logger: logger, Hooks: hooks}, &stopStack{}}
+	r.Started = func(kind meta.Kind, stop func()) {
+		r.onStop("the "+string(kind)+" reconciler", bounded(limits.StopStepTimeout, func() error { stop(); return nil }))
+	}
+	return r
+}
+
+// Start is StartAll. If it fails, it stops what it has started.
+func (r *Reconcilers) Start(ctx context.Context) error {
+	err := r.StartAll(ctx)
+	if err != nil {
+		r.abortStart(ctx, r.Logger)
+	}
+	return err
+}
+
+// Shutdown stops the reconcilers. It leaves the resource store open.
+func (r *Reconcilers) Shutdown(ctx context.Context) error { return r.stopAll(ctx) }
