@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"kaas/auth/scram"
-	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )
 
@@ -19,24 +18,24 @@ type DerivedKeys interface {
 	// Watch calls changed after each change of the keys, until ctx ends. changed must not block.
 	Watch(ctx context.Context, changed func())
 	// Record returns the keys of the user with this uid, or nil.
-	Record(uid string) *keyrecord.Record
+	Record(uid string) *KeyRecord
 	// Expected reports whether a user without a record is about to get one. The keys in its spec
 	// may be those of an older password, so they do not count meanwhile.
 	Expected(user *meta.KafkaUser) bool
 }
 
 // ParseSpecKeys reads the keys in spec.authentication.
-func ParseSpecKeys(resource *meta.KafkaUser) (keyrecord.SpecKeys, error) {
+func ParseSpecKeys(resource *meta.KafkaUser) (SpecKeys, error) {
 	user := &User{OwnSHA256: HasOwnSHA256(resource)}
 	err := user.readAuthentication(resource.Spec.Authentication)
 	return user.specKeys(&resource.Metadata), err
 }
 
-func (u *User) specKeys(metadata *meta.ObjectMeta) keyrecord.SpecKeys {
-	return keyrecord.SpecKeys{
+func (u *User) specKeys(metadata *meta.ObjectMeta) SpecKeys {
+	return SpecKeys{
 		SHA512: u.Credential, SHA256: u.CredentialSHA256,
 		Derived: u.CredentialSHA256 != nil && !u.OwnSHA256,
-		Marks:   metadata.Annotations[keyrecord.RequestAnnotation],
+		Marks:   metadata.Annotations[RequestAnnotation],
 	}
 }
 
@@ -74,7 +73,7 @@ func (d *Directory) awaitsKeys(resource *meta.KafkaUser, user *User) bool {
 // MarkRequested marks the keys that AlterUserScramCredentials has put into a user, so that they
 // count until its Secret is next edited. Other keys in the spec count as they did before.
 func (d *Directory) MarkRequested(resource *meta.KafkaUser, requested ...*scram.Credential) {
-	var record *keyrecord.Record
+	var record *KeyRecord
 	if d.options.Keys != nil {
 		record = d.options.Keys.Record(resource.Metadata.UID)
 	}
@@ -92,15 +91,15 @@ func (d *Directory) MarkRequested(resource *meta.KafkaUser, requested ...*scram.
 	}
 	annotations := map[string]string{}
 	maps.Copy(annotations, resource.Metadata.Annotations)
-	delete(annotations, keyrecord.RequestAnnotation)
+	delete(annotations, RequestAnnotation)
 	if len(marks) > 0 {
-		annotations[keyrecord.RequestAnnotation] = strings.Join(marks, ",")
+		annotations[RequestAnnotation] = strings.Join(marks, ",")
 	}
 	resource.Metadata.Annotations = annotations
 }
 
 func isMarked(resource *meta.KafkaUser) bool {
-	return resource.Metadata.Annotations[keyrecord.RequestAnnotation] != ""
+	return resource.Metadata.Annotations[RequestAnnotation] != ""
 }
 
 // keepOnly removes all other keys from a user's spec.
@@ -111,7 +110,7 @@ func keepOnly(resource *meta.KafkaUser, kept []*scram.Credential) {
 	}
 	isKept := func(c *scram.Credential) bool {
 		return c != nil && slices.ContainsFunc(kept, func(other *scram.Credential) bool {
-			return other != nil && keyrecord.Fingerprint(other) == keyrecord.Fingerprint(c)
+			return other != nil && KeyFingerprint(other) == KeyFingerprint(c)
 		})
 	}
 	delete(resource.Spec.Authentication, "scram")

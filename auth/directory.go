@@ -14,7 +14,6 @@ import (
 	"kaas/auth/scram"
 	"kaas/internal/base/aclgap"
 	"kaas/internal/limits"
-	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 	"kaas/meta/watch"
 )
@@ -262,8 +261,8 @@ func (d *Directory) note(event meta.Event) (changed bool) {
 		next.unconfirmed = old.unconfirmed // a refused edit confirms nothing
 	}
 	if unedited && observe(&old.object.Metadata).override == observe(&object.Metadata).override {
-		sameMarks := old.object.Metadata.Annotations[keyrecord.RequestAnnotation] ==
-			object.Metadata.Annotations[keyrecord.RequestAnnotation]
+		sameMarks := old.object.Metadata.Annotations[RequestAnnotation] ==
+			object.Metadata.Annotations[RequestAnnotation]
 		return !sameMarks || (old.unconfirmed == nil) != (next.unconfirmed == nil)
 	}
 	override, err := ParseQuotaOverride(object)

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"kaas/auth/scram"
-	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/filestore"
 	"kaas/meta"
@@ -116,7 +115,7 @@ func TestDirectoryFollowsResources(t *testing.T) {
 		t.Fatal(err)
 	}
 	alice := first.(*meta.KafkaUser)
-	alice.Spec.Authentication = map[string]any{"type": TypeScramSHA512, "scram": keyrecord.Fields(credential)}
+	alice.Spec.Authentication = map[string]any{"type": TypeScramSHA512, "scram": CredentialFields(credential)}
 	changed, err := store.Update(ctx, alice)
 	alice = awaited(t, d, changed, err)
 	if got := d.Credential("alice"); got == nil || !got.Matches("pw") || !may("alice", "t") {

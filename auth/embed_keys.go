@@ -1,14 +1,13 @@
 package auth
 
 import (
-	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )
 
 // EmbedKeys puts the keys of a broker's saved copy into the specs of the users among objects. The
 // users then log in as before, without the API server.
 func EmbedKeys(saved []byte, objects []meta.Object) error {
-	all, err := keyrecord.Decode(saved)
+	all, err := DecodeKeyRecord(saved)
 	if err != nil {
 		return err
 	}
@@ -22,7 +21,7 @@ func EmbedKeys(saved []byte, objects []meta.Object) error {
 
 // EmbedRecord puts the keys that count into a user's spec, and drops its reference to a Secret.
 // The record may be nil.
-func EmbedRecord(user *meta.KafkaUser, record *keyrecord.Record) {
+func EmbedRecord(user *meta.KafkaUser, record *KeyRecord) {
 	parsed, err := ParseUser(user)
 	if err != nil || parsed.Type != TypeScramSHA512 {
 		return // an invalid spec grants nothing, here as there

@@ -4,7 +4,6 @@ import (
 	"maps"
 
 	"kaas/auth/scram"
-	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )
 
@@ -49,7 +48,7 @@ func SetCredential(resource *meta.KafkaUser, c *scram.Credential) {
 	if c == nil {
 		resource.Spec.Authentication = nil
 	} else {
-		keys = keyrecord.Fields(c)
+		keys = CredentialFields(c)
 		setAuthentication(resource, "type", TypeScramSHA512)
 	}
 	if own != nil {
@@ -68,7 +67,7 @@ func SetCredentialSHA256(resource *meta.KafkaUser, c *scram.Credential) {
 	maps.Copy(keys, old)
 	delete(keys, sha256Field)
 	if c != nil {
-		keys[sha256Field] = keyrecord.Fields(c)
+		keys[sha256Field] = CredentialFields(c)
 	}
 	if len(keys) > 0 {
 		setAuthentication(resource, "scram", keys)

@@ -11,7 +11,6 @@ import (
 
 	"kaas/auth/scram"
 	"kaas/internal/limits"
-	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )
 
@@ -392,7 +391,7 @@ func (o Operation) Valid() bool { return operationSpecs[o] != "" }
 
 // NewScramKeys is spec.authentication.scram of a password, for both mechanisms and with a new salt.
 func NewScramKeys(password string) (map[string]any, error) {
-	record, err := keyrecord.Derive(password)
+	record, err := DeriveKeyRecord(password)
 	if err != nil {
 		return nil, err
 	}
@@ -400,12 +399,12 @@ func NewScramKeys(password string) (map[string]any, error) {
 }
 
 // specOfRecord is spec.authentication.scram of a record, with ownSHA256 unless that is nil.
-func specOfRecord(record *keyrecord.Record, ownSHA256 *scram.Credential) map[string]any {
-	keys := keyrecord.Fields(record.Credential())
+func specOfRecord(record *KeyRecord, ownSHA256 *scram.Credential) map[string]any {
+	keys := CredentialFields(record.Credential())
 	if ownSHA256 != nil {
-		keys[sha256Field] = keyrecord.Fields(ownSHA256)
+		keys[sha256Field] = CredentialFields(ownSHA256)
 	} else if derived := record.CredentialSHA256(); derived != nil {
-		nested := keyrecord.Fields(derived)
+		nested := CredentialFields(derived)
 		keys[sha256Field], nested["samePassword"] = nested, true
 	}
 	return keys

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kaas/auth"
 	"kaas/internal/limits"
-	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/storetest"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
@@ -335,7 +335,7 @@ func disturbedUsers() *disturbedScript {
 					return ""
 				}
 				u := object.(*meta.KafkaUser)
-				record, _ := keyrecord.FromStatus(u.Status.PasswordCheck)
+				record, _ := auth.KeyRecordFromStatus(u.Status.PasswordCheck)
 				return describe(t, store, meta.KindUser) + fmt.Sprintf("\nrotated %v, second %v in %s",
 					accepts(u, "rotated"), record != nil && record.Credential().Matches("second"), u.Status.Secret)
 			}, r.Close

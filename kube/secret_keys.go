@@ -9,7 +9,6 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/parallel"
-	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )
 
@@ -34,7 +33,7 @@ type secretPassword struct {
 	secret string
 	// text is empty if the Secret has been missing since the start.
 	text   string
-	record *keyrecord.Record
+	record *auth.KeyRecord
 }
 
 var _ auth.DerivedKeys = (*SecretKeys)(nil)
@@ -96,13 +95,13 @@ func (k *SecretKeys) Watch(ctx context.Context, changed func()) {
 }
 
 // Record implements auth.DerivedKeys.
-func (k *SecretKeys) Record(uid string) *keyrecord.Record { return k.get(uid).record }
+func (k *SecretKeys) Record(uid string) *auth.KeyRecord { return k.get(uid).record }
 
 // Expected implements auth.DerivedKeys. Marked keys also wait for a Secret that is missing, because
 // only its record tells whether an edit has revoked them.
 func (k *SecretKeys) Expected(user *meta.KafkaUser) bool {
 	_, _, explicit := PasswordSecret(user)
-	if explicit && user.Metadata.Annotations[keyrecord.RequestAnnotation] != "" {
+	if explicit && user.Metadata.Annotations[auth.RequestAnnotation] != "" {
 		return true
 	}
 	return k.passwordOf(context.Background(), user) != ""
@@ -119,7 +118,7 @@ func (k *SecretKeys) follow(user *meta.KafkaUser, secret, text string, strict bo
 		}
 		switch {
 		case record == nil || !record.Credential().Matches(text):
-			if record, err = keyrecord.Derive(text); err == nil {
+			if record, err = auth.DeriveKeyRecord(text); err == nil {
 				record.Strict, record.OverridesDerived = strict, true
 			}
 		case record.CredentialSHA256() == nil:
@@ -137,14 +136,14 @@ func (k *SecretKeys) follow(user *meta.KafkaUser, secret, text string, strict bo
 // storedRecord returns the record in a user's status, or nil. Up to v0.6.0 the spec had the keys in
 // force, and the status only showed an edit of the Secret. Keys of another password are then from an
 // admin request, and have no mark.
-func storedRecord(user *meta.KafkaUser, password string) *keyrecord.Record {
-	record, uid := keyrecord.FromStatus(user.Status.PasswordCheck)
+func storedRecord(user *meta.KafkaUser, password string) *auth.KeyRecord {
+	record, uid := auth.KeyRecordFromStatus(user.Status.PasswordCheck)
 	spec, err := auth.ParseSpecKeys(user)
 	if record == nil || uid != "" || err != nil {
 		return record
 	}
 	if spec.SHA512 != nil && !spec.Derived && spec.SHA512.Matches(password) {
-		record.Replaces = keyrecord.Fingerprint(spec.SHA512)
+		record.Replaces = auth.KeyFingerprint(spec.SHA512)
 	}
 	sha512, sha256 := record.Counting(spec)
 	record.Strict = sha512 == nil && sha256 == nil
@@ -157,7 +156,7 @@ func (k *SecretKeys) last(user *meta.KafkaUser) secretPassword {
 	if known.record != nil {
 		return known
 	}
-	record, uid := keyrecord.FromStatus(user.Status.PasswordCheck)
+	record, uid := auth.KeyRecordFromStatus(user.Status.PasswordCheck)
 	if record != nil && uid == user.Metadata.UID {
 		known = secretPassword{secret: user.Status.Secret, record: record}
 		k.set(user.Metadata.UID, known)

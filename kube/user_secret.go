@@ -8,7 +8,6 @@ import (
 	"fmt"
 
 	"kaas/auth"
-	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )
 
@@ -96,7 +95,7 @@ func (p secretPassword) report(user *meta.KafkaUser, status *meta.KafkaUserStatu
 
 // removeSuperseded takes the keys that do not count out of a spec, or they would count again
 // without the Secret.
-func (r *UserReconciler) removeSuperseded(ctx context.Context, user *meta.KafkaUser, spec keyrecord.SpecKeys, record *keyrecord.Record) (*meta.KafkaUser, error) {
+func (r *UserReconciler) removeSuperseded(ctx context.Context, user *meta.KafkaUser, spec auth.SpecKeys, record *auth.KeyRecord) (*meta.KafkaUser, error) {
 	sha512, sha256 := record.Counting(spec)
 	if sha512 == spec.SHA512 && sha256 == spec.SHA256 {
 		return user, nil
@@ -108,7 +107,7 @@ func (r *UserReconciler) removeSuperseded(ctx context.Context, user *meta.KafkaU
 	}
 	auth.SetCredentialSHA256(changed, sha256)
 	if sha512 == nil && sha256 == nil {
-		delete(changed.Metadata.Annotations, keyrecord.RequestAnnotation)
+		delete(changed.Metadata.Annotations, auth.RequestAnnotation)
 	}
 	stored, err := r.options.Store.Update(ctx, changed)
 	if errors.Is(err, meta.ErrInvalid) {

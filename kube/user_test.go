@@ -14,7 +14,6 @@ import (
 
 	"kaas/auth"
 	"kaas/auth/scram"
-	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/kube/filestore"
@@ -103,7 +102,7 @@ func (h *userHarness) await(resource, what string, condition func(*meta.KafkaUse
 
 // accepts reports whether the keys that count of a stored user are those of a password.
 func accepts(user *meta.KafkaUser, password string) bool {
-	record, _ := keyrecord.FromStatus(user.Status.PasswordCheck)
+	record, _ := auth.KeyRecordFromStatus(user.Status.PasswordCheck)
 	spec, err := auth.ParseSpecKeys(user)
 	credential, _ := record.Choose(spec)
 	return err == nil && credential != nil && credential.Matches(password)
@@ -114,22 +113,22 @@ func hasKeys(user *meta.KafkaUser) bool {
 }
 
 // requestPatch is the change of AlterUserScramCredentials while a record is in force.
-func requestPatch(t *testing.T, record *keyrecord.Record, password string) string {
+func requestPatch(t *testing.T, record *auth.KeyRecord, password string) string {
 	credential, err := scram.Derive(password, []byte("salt"), scram.MinIterations)
 	testutil.Must(t, err)
-	keys, err := json.Marshal(keyrecord.Fields(credential))
+	keys, err := json.Marshal(auth.CredentialFields(credential))
 	testutil.Must(t, err)
 	mark := ""
 	if record != nil {
 		mark = record.Mark(credential)
 	}
 	return fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}},"spec":{"authentication":{"scram":%s}}}`,
-		keyrecord.RequestAnnotation, mark, keys)
+		auth.RequestAnnotation, mark, keys)
 }
 
 func (h *userHarness) request(user *meta.KafkaUser, password string) {
 	h.t.Helper()
-	record, _ := keyrecord.FromStatus(user.Status.PasswordCheck)
+	record, _ := auth.KeyRecordFromStatus(user.Status.PasswordCheck)
 	_, err := h.store.Patch(h.t.Context(), meta.KindUser, user.Metadata.Name, []byte(requestPatch(h.t, record, password)))
 	testutil.Must(h.t, err)
 }

@@ -11,7 +11,6 @@ import (
 
 	"kaas/archive/backup"
 	"kaas/auth"
-	"kaas/internal/security/keyrecord"
 	"kaas/kube/filestore"
 	"kaas/meta"
 )
@@ -70,7 +69,7 @@ func keepPassword(object meta.Object) {
 	if !ok {
 		return
 	}
-	record, uid := keyrecord.FromStatus(user.Status.PasswordCheck)
+	record, uid := auth.KeyRecordFromStatus(user.Status.PasswordCheck)
 	if uid == "" {
 		return
 	}

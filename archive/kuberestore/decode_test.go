@@ -4,13 +4,12 @@ import (
 	"testing"
 
 	"kaas/auth"
-	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 
 func TestUserOfAStandaloneBackupKeepsItsPassword(t *testing.T) {
-	record, err := keyrecord.Derive("pw")
+	record, err := auth.DeriveKeyRecord("pw")
 	testutil.Must(t, err)
 	user := &meta.KafkaUser{Metadata: meta.ObjectMeta{Name: "alice"}}
 	user.Spec.Authentication = map[string]any{"type": auth.TypeScramSHA512, "password": map[string]any{"name": "own"}}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"maps"
 
-	"kaas/internal/security/keyrecord"
+	"kaas/auth"
 	"kaas/meta"
 )
 
@@ -13,7 +13,7 @@ import (
 // gigabytes. A user whose keys were not stored is left to Reconcile.
 func (k *Keeper) Prepare(ctx context.Context, users []*meta.KafkaUser) {
 	for i := range k.shards {
-		k.shards[i].staged = keyrecord.ByUID{}
+		k.shards[i].staged = auth.KeyRecords{}
 	}
 	for _, user := range users {
 		state, err := k.Reconcile(ctx, user)
@@ -28,12 +28,12 @@ func (k *Keeper) Prepare(ctx context.Context, users []*meta.KafkaUser) {
 
 // put stores a user's keys, or leaves them to the end of Prepare. Inherited keys do not wait,
 // because their former record is about to be removed.
-func (k *Keeper) put(ctx context.Context, u *subject, keys *keyrecord.Record) error {
+func (k *Keeper) put(ctx context.Context, u *subject, keys *auth.KeyRecord) error {
 	if u.shard.staged != nil && u.formerUID == "" {
 		u.shard.staged[u.Metadata.UID] = keys
 		return nil
 	}
-	return k.storeChanged(ctx, u.shard, keyrecord.ByUID{u.Metadata.UID: keys})
+	return k.storeChanged(ctx, u.shard, auth.KeyRecords{u.Metadata.UID: keys})
 }
 
 func (k *Keeper) storeStaged(ctx context.Context, s *shard) {
@@ -52,7 +52,7 @@ func (k *Keeper) storeStaged(ctx context.Context, s *shard) {
 	}
 }
 
-func (k *Keeper) storeChanged(ctx context.Context, s *shard, changed keyrecord.ByUID) error {
+func (k *Keeper) storeChanged(ctx context.Context, s *shard, changed auth.KeyRecords) error {
 	next := maps.Clone(s.records)
 	maps.Copy(next, changed)
 	return k.store(ctx, s, next)

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"kaas/auth"
-	"kaas/internal/security/keyrecord"
 	"kaas/meta"
 )
 
@@ -63,7 +62,7 @@ func (k *Keeper) followFormer(ctx context.Context, u *subject, named *knownUser)
 
 // findKey works out the last accepted spec's key after a start, since the status has only the Secret.
 // The key that still has the password comes first, because the refused edit may have named another.
-func (u *subject) findKey(source *secret, derived *keyrecord.Record, named *knownUser) {
+func (u *subject) findKey(source *secret, derived *auth.KeyRecord, named *knownUser) {
 	generated := ownedBy(source, u.Metadata.UID)
 	keys := append([]string{named.key}, slices.Sorted(maps.Keys(source.Data))...)
 	for _, key := range keys[:min(len(keys), maxKeysTried)] {

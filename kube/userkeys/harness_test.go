@@ -20,7 +20,6 @@ import (
 	"kaas/auth"
 	"kaas/auth/scram"
 	"kaas/internal/limits"
-	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/kube/filestore"
@@ -262,9 +261,9 @@ func (c *cluster) keySecretOf(user *meta.KafkaUser) string {
 }
 
 // storedKeys returns the records in all key Secrets.
-func (c *cluster) storedKeys() keyrecord.ByUID {
+func (c *cluster) storedKeys() auth.KeyRecords {
 	c.t.Helper()
-	all := keyrecord.ByUID{}
+	all := auth.KeyRecords{}
 	for i := range limits.KeySecrets {
 		if s := c.secret(keySecretName(c.name, i)); s != nil {
 			found, err := recordsOf(s)

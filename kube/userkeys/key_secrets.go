@@ -8,8 +8,8 @@ import (
 	"log/slog"
 	"regexp"
 
+	"kaas/auth"
 	"kaas/internal/limits"
-	"kaas/internal/security/keyrecord"
 	"kaas/kube/client"
 )
 
@@ -39,9 +39,9 @@ func keySecretName(clusterName string, shard int) string {
 func shardOf(uid string) int { return int(crc32.ChecksumIEEE([]byte(uid)) % limits.KeySecrets) }
 
 // recordsOf reads a key Secret.
-func recordsOf(s *secret) (keyrecord.ByUID, error) {
+func recordsOf(s *secret) (auth.KeyRecords, error) {
 	if s.Type != keySecretType {
 		return nil, errors.New("its type is not " + keySecretType)
 	}
-	return keyrecord.Decode(s.Data[keySecretKey])
+	return auth.DecodeKeyRecord(s.Data[keySecretKey])
 }

@@ -16,7 +16,6 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/limits"
-	"kaas/internal/security/keyrecord"
 	"kaas/kube"
 	"kaas/meta"
 )
@@ -39,7 +38,7 @@ type subject struct {
 	*meta.KafkaUser
 	// object is the name in Kubernetes. In the store, users of other namespaces are "namespace/name".
 	object objectName
-	ofSpec keyrecord.SpecKeys
+	ofSpec auth.SpecKeys
 	known  *knownUser
 	shard  *shard
 	// formerUID is that of the record which the user inherits, or empty.
@@ -47,7 +46,7 @@ type subject struct {
 }
 
 // newSubject returns a subject with the Secret that the user's spec has.
-func (k *Keeper) newSubject(user *meta.KafkaUser, ofSpec keyrecord.SpecKeys) *subject {
+func (k *Keeper) newSubject(user *meta.KafkaUser, ofSpec auth.SpecKeys) *subject {
 	u := &subject{KafkaUser: user, ofSpec: ofSpec, shard: &k.shards[shardOf(user.Metadata.UID)]}
 	u.object = objectName{cmp.Or(user.Metadata.Namespace, k.namespace), path.Base(user.Metadata.Name)}
 	u.known = &knownUser{resource: user.Metadata.Name, secret: u.object, generation: user.Metadata.Generation}
@@ -61,7 +60,7 @@ func (k *Keeper) newSubject(user *meta.KafkaUser, ofSpec keyrecord.SpecKeys) *su
 func (u *subject) hasKeys() bool { return u.ofSpec.SHA512 != nil || u.ofSpec.SHA256 != nil }
 
 // specWins reports whether the spec's keys count instead of a record, which may be nil.
-func (u *subject) specWins(derived *keyrecord.Record) bool {
+func (u *subject) specWins(derived *auth.KeyRecord) bool {
 	sha512, _ := derived.Counting(u.ofSpec)
 	return sha512 != nil
 }
@@ -189,7 +188,7 @@ func (k *Keeper) generate(ctx context.Context, u *subject) (*secret, error) {
 }
 
 // followPassword stores the keys of the Secret's password unless they are stored already.
-func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret, derived *keyrecord.Record) (kube.PasswordState, error) {
+func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret, derived *auth.KeyRecord) (kube.PasswordState, error) {
 	password := string(source.Data[u.known.key])
 	if password == "" {
 		return problem(reasonInvalidSecret, "Secret %s has no value under %.100q", source.Name, u.known.key), nil
@@ -202,13 +201,13 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 			}
 		}
 		var err error
-		if derived, err = keyrecord.Derive(password); err != nil {
+		if derived, err = auth.DeriveKeyRecord(password); err != nil {
 			return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
 		}
 		derived.Strict = edited
 		// A Secret is generated only for a spec without keys, so keys found beside it are newer.
 		if edited || u.known.explicit {
-			derived.Replaces, derived.ReplacesSHA256 = keyrecord.Fingerprint(u.ofSpec.SHA512), keyrecord.Fingerprint(u.ofSpec.SHA256)
+			derived.Replaces, derived.ReplacesSHA256 = auth.KeyFingerprint(u.ofSpec.SHA512), auth.KeyFingerprint(u.ofSpec.SHA256)
 		}
 	}
 	if derived.CredentialSHA256() == nil {

@@ -15,7 +15,6 @@ import (
 	"kaas/auth"
 	"kaas/internal/base/atomicfile"
 	"kaas/internal/limits"
-	"kaas/internal/security/keyrecord"
 	"kaas/kube"
 	"kaas/meta"
 )
@@ -47,7 +46,7 @@ type Reader struct {
 
 type readShard struct {
 	version string // empty if the records come from the file
-	records keyrecord.ByUID
+	records auth.KeyRecords
 }
 
 var _ auth.DerivedKeys = (*Reader)(nil)
@@ -60,7 +59,7 @@ func NewReader(o Options, file string) *Reader {
 func newReader(api api, namespace string, o Options, file string) *Reader {
 	r := &Reader{api: api, namespace: namespace, clusterName: o.ClusterName, file: file, logger: o.Logger, unsaved: make(chan struct{}, 1)}
 	for i := range r.shards {
-		r.shards[i].Store(&readShard{records: keyrecord.ByUID{}})
+		r.shards[i].Store(&readShard{records: auth.KeyRecords{}})
 	}
 	return r
 }
@@ -70,7 +69,7 @@ func (r *Reader) secretName(shard int) objectName {
 }
 
 // Record implements auth.DerivedKeys.
-func (r *Reader) Record(uid string) *keyrecord.Record {
+func (r *Reader) Record(uid string) *auth.KeyRecord {
 	return r.shards[shardOf(uid)].Load().records[uid]
 }
 
@@ -78,7 +77,7 @@ func (r *Reader) Record(uid string) *keyrecord.Record {
 // one, or has a mark from one, the broker counts on it until the operator reports that there is none.
 func (r *Reader) Expected(user *meta.KafkaUser) bool {
 	_, _, explicit := kube.PasswordSecret(user)
-	if !explicit && user.Metadata.Annotations[keyrecord.RequestAnnotation] == "" {
+	if !explicit && user.Metadata.Annotations[auth.RequestAnnotation] == "" {
 		return false
 	}
 	return len(user.Status.Conditions) == 0 || user.Status.Secret != ""
@@ -114,7 +113,7 @@ func (r *Reader) loadFile() error {
 	if err != nil {
 		return err
 	}
-	saved, err := keyrecord.Decode(text)
+	saved, err := auth.DecodeKeyRecord(text)
 	for uid, keys := range saved {
 		r.shards[shardOf(uid)].Load().records[uid] = keys
 	}
@@ -175,7 +174,7 @@ func (r *Reader) Watch(ctx context.Context, changed func()) {
 
 // save reports whether it failed. It logs only the first failure of a series.
 func (r *Reader) save(failedBefore bool) (failed bool) {
-	all := keyrecord.ByUID{}
+	all := auth.KeyRecords{}
 	for i := range r.shards {
 		maps.Copy(all, r.shards[i].Load().records)
 	}

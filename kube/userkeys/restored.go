@@ -11,7 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"kaas/internal/security/keyrecord"
+	"kaas/auth"
 	"kaas/meta"
 )
 
@@ -50,7 +50,7 @@ func (n objectName) tag() string {
 
 // recordOf returns the user's record. A user with keys in its spec that has none gets the record
 // of its former uid, if the key Secrets were restored: only that tells which password is newer.
-func (k *Keeper) recordOf(ctx context.Context, u *subject) (*keyrecord.Record, error) {
+func (k *Keeper) recordOf(ctx context.Context, u *subject) (*auth.KeyRecord, error) {
 	if own := u.shard.records[u.Metadata.UID]; own != nil || !u.hasKeys() {
 		return own, nil
 	}

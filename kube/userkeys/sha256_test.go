@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"kaas/auth"
 	"kaas/auth/scram"
-	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -30,11 +30,11 @@ func TestSecretGivesKeysForSHA256(t *testing.T) {
 
 	altered, err := scram.Derive("altered", []byte("salt"), scram.MinIterations)
 	testutil.Must(t, err)
-	c.patchAuthentication("alice", map[string]any{"scram": keyrecord.Fields(altered)})
+	c.patchAuthentication("alice", map[string]any{"scram": auth.CredentialFields(altered)})
 	if c.broker.CredentialSHA256("alice") != nil {
 		t.Error("a replaced password stays valid for SCRAM-SHA-256")
 	}
-	c.patchAuthentication("alice", map[string]any{"scram": map[string]any{"sha256": keyrecord.Fields(keys("own", []byte("salt")))}})
+	c.patchAuthentication("alice", map[string]any{"scram": map[string]any{"sha256": auth.CredentialFields(keys("own", []byte("salt")))}})
 	await("own")
 	c.setPassword("alice", "edited")
 	await("edited")

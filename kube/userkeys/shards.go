@@ -8,7 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"kaas/internal/security/keyrecord"
+	"kaas/auth"
 )
 
 const clusterLabel = "kaas.io/cluster"
@@ -20,9 +20,9 @@ type shard struct {
 	loaded bool
 	// metadata is that of the stored Secret. It is empty if there is none.
 	metadata metav1.ObjectMeta
-	records  keyrecord.ByUID
+	records  auth.KeyRecords
 	// staged are the records that Prepare has yet to store. It is nil outside Prepare.
-	staged keyrecord.ByUID
+	staged auth.KeyRecords
 	// unusable says why the stored Secret must not be written.
 	unusable error
 	// incomplete says that the stored Secret lacks some of records.
@@ -58,11 +58,11 @@ func (k *Keeper) load(ctx context.Context, s *shard) error {
 	if err != nil {
 		return err
 	}
-	merged, metadata := keyrecord.ByUID{}, metav1.ObjectMeta{}
+	merged, metadata := auth.KeyRecords{}, metav1.ObjectMeta{}
 	s.unusable, s.incomplete = nil, false
 	if stored != nil {
 		found, err := recordsOf(stored)
-		if s.incomplete = errors.Is(err, keyrecord.ErrDamaged); s.incomplete {
+		if s.incomplete = errors.Is(err, auth.ErrDamagedKeyRecord); s.incomplete {
 			k.logger.Warn("a Secret of SCRAM keys is damaged; writing it again", "secret", s.name.name)
 		} else {
 			s.unusable = err
@@ -81,7 +81,7 @@ func (k *Keeper) load(ctx context.Context, s *shard) error {
 }
 
 // store replaces the Secret's records. The resource version makes it fail after somebody else's write.
-func (k *Keeper) store(ctx context.Context, s *shard, next keyrecord.ByUID) error {
+func (k *Keeper) store(ctx context.Context, s *shard, next auth.KeyRecords) error {
 	object := &secret{ObjectMeta: s.metadata, Type: keySecretType, Data: map[string][]byte{keySecretKey: next.Encode()}}
 	if object.ResourceVersion == "" {
 		object.ObjectMeta = k.newMetadata(s.name)
@@ -103,7 +103,7 @@ func (k *Keeper) tidy(ctx context.Context, s *shard) error {
 	}
 	if s.incomplete || len(s.deleted) > 0 || s.listed != nil {
 		next := maps.Clone(s.records)
-		maps.DeleteFunc(next, func(uid string, r *keyrecord.Record) bool {
+		maps.DeleteFunc(next, func(uid string, r *auth.KeyRecord) bool {
 			// A list may be from the middle of a restore, so a record that a user could inherit stays.
 			return k.users[uid] == nil && (s.deleted[uid] || s.listed != nil && !s.listed[uid] && r.User == "")
 		})

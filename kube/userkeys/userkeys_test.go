@@ -11,9 +11,9 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"kaas/auth"
 	"kaas/auth/scram"
 	"kaas/internal/limits"
-	"kaas/internal/security/keyrecord"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
@@ -303,10 +303,10 @@ func TestFullKeySecret(t *testing.T) {
 	c := newCluster(t)
 	user := c.create("alice", "")
 	key := make([]byte, scram.KeyBytes)
-	largest := &keyrecord.Record{Salt: key[:24], StoredKey: key, ServerKey: key, Iterations: scram.MinIterations, Replaces: keyrecord.Fingerprint(&scram.Credential{})}
+	largest := &auth.KeyRecord{Salt: key[:24], StoredKey: key, ServerKey: key, Iterations: scram.MinIterations, Replaces: auth.KeyFingerprint(&scram.Credential{})}
 	largest.SHA256, largest.ReplacesSHA256, largest.User = key, largest.Replaces, objectName{}.tag()
 	largest.Salt, largest.Strict = key[:16], true // only older releases have longer salts
-	full := keyrecord.ByUID{}
+	full := auth.KeyRecords{}
 	for i := range limits.UsersPerKeySecret {
 		full[fmt.Sprintf("%036d", i)] = largest
 	}

@@ -1,4 +1,4 @@
-package keyrecord
+package auth
 
 import (
 	"encoding/base64"
@@ -22,8 +22,8 @@ type statusKeys struct {
 	UID    string `json:"uid"`
 }
 
-// Fields returns a credential as a manifest has it.
-func Fields(c *scram.Credential) map[string]any {
+// CredentialFields returns a credential as a manifest has it.
+func CredentialFields(c *scram.Credential) map[string]any {
 	text := base64.StdEncoding.EncodeToString
 	return map[string]any{
 		"salt": text(c.Salt), "storedKey": text(c.StoredKey), "serverKey": text(c.ServerKey),
@@ -32,24 +32,24 @@ func Fields(c *scram.Credential) map[string]any {
 }
 
 // Status returns status.passwordCheck for the user with this uid.
-func (r *Record) Status(uid string) map[string]any {
-	fields := Fields(r.Credential())
+func (r *KeyRecord) Status(uid string) map[string]any {
+	fields := CredentialFields(r.Credential())
 	if c := r.CredentialSHA256(); c != nil {
-		fields["sha256"] = Fields(c)
+		fields["sha256"] = CredentialFields(c)
 	}
 	fields["strict"], fields["uid"] = r.Strict, uid
 	return fields
 }
 
-// FromStatus reads status.passwordCheck, and returns nil if that has no usable keys. uid is that
+// KeyRecordFromStatus reads status.passwordCheck, and returns nil if that has no usable keys. uid is that
 // of the user for which it was written. It is empty up to v0.6.0.
-func FromStatus(fields map[string]any) (r *Record, uid string) {
+func KeyRecordFromStatus(fields map[string]any) (r *KeyRecord, uid string) {
 	var keys statusKeys
 	text, err := json.Marshal(fields)
 	if err != nil || json.Unmarshal(text, &keys) != nil {
 		return nil, ""
 	}
-	r = &Record{
+	r = &KeyRecord{
 		Salt: keys.Salt, StoredKey: keys.StoredKey, ServerKey: keys.ServerKey, Iterations: keys.Iterations,
 		SHA256: slices.Concat(keys.SHA256.StoredKey, keys.SHA256.ServerKey),
 		Strict: keys.Strict, OverridesDerived: true,

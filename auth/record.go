@@ -1,7 +1,4 @@
-// Package keyrecord holds the SCRAM keys that are derived from the password in a user's Secret, and
-// decides between them and the keys in the user's spec. In cluster mode they are stored in the key
-// Secrets and in each broker's copy of those, and in standalone mode in the user's status.
-package keyrecord
+package auth
 
 import (
 	"crypto/rand"
@@ -13,10 +10,14 @@ import (
 	"kaas/auth/scram"
 )
 
+// MERGED keyrecord holds the SCRAM keys that are derived from the password in a user's Secret, and
+// decides between them and the keys in the user's spec. In cluster mode they are stored in the key
+// Secrets and in each broker's copy of those, and in standalone mode in the user's status.
+
 const formatVersion = 1
 
-// Record holds the keys of one user's password.
-type Record struct {
+// KeyRecord holds the keys of one user's password.
+type KeyRecord struct {
 	Salt       []byte `json:"salt"`
 	StoredKey  []byte `json:"storedKey"`
 	ServerKey  []byte `json:"serverKey"`
@@ -38,24 +39,24 @@ type Record struct {
 	OverridesDerived bool `json:"-"`
 }
 
-// Derive returns the keys of a password, for both mechanisms and with a new salt.
-func Derive(password string) (*Record, error) {
+// DeriveKeyRecord returns the keys of a password, for both mechanisms and with a new salt.
+func DeriveKeyRecord(password string) (*KeyRecord, error) {
 	salt := make([]byte, 16)
 	rand.Read(salt) // crypto/rand never fails
 	keys, err := scram.Derive(password, salt, scram.MinIterations)
 	if err != nil {
 		return nil, err
 	}
-	r := Record{Salt: salt, StoredKey: keys.StoredKey, ServerKey: keys.ServerKey, Iterations: keys.Iterations}
+	r := KeyRecord{Salt: salt, StoredKey: keys.StoredKey, ServerKey: keys.ServerKey, Iterations: keys.Iterations}
 	return r.WithSHA256(password)
 }
 
-func (r *Record) valid() bool {
+func (r *KeyRecord) valid() bool {
 	return r != nil && r.Credential().Validate() == nil && r.Iterations <= scram.MaxIterations
 }
 
 // CredentialSHA256 returns nil for a record without such keys.
-func (r *Record) CredentialSHA256() *scram.Credential {
+func (r *KeyRecord) CredentialSHA256() *scram.Credential {
 	const size = scram.KeyBytesSHA256
 	if len(r.SHA256) != 2*size {
 		return nil
@@ -64,7 +65,7 @@ func (r *Record) CredentialSHA256() *scram.Credential {
 }
 
 // WithSHA256 returns a copy of the record that has the password's keys for SCRAM-SHA-256.
-func (r *Record) WithSHA256(password string) (*Record, error) {
+func (r *KeyRecord) WithSHA256(password string) (*KeyRecord, error) {
 	keys, err := scram.DeriveSHA256(password, r.Salt, r.Iterations)
 	if err != nil {
 		return nil, err
@@ -75,12 +76,12 @@ func (r *Record) WithSHA256(password string) (*Record, error) {
 }
 
 // Credential returns the keys for SCRAM-SHA-512.
-func (r *Record) Credential() *scram.Credential {
+func (r *KeyRecord) Credential() *scram.Credential {
 	return &scram.Credential{Salt: r.Salt, StoredKey: r.StoredKey, ServerKey: r.ServerKey, Iterations: r.Iterations}
 }
 
-// Fingerprint identifies keys without revealing them. That of nil is empty.
-func Fingerprint(c *scram.Credential) string {
+// KeyFingerprint identifies keys without revealing them. That of nil is empty.
+func KeyFingerprint(c *scram.Credential) string {
 	if c == nil {
 		return ""
 	}
@@ -88,40 +89,40 @@ func Fingerprint(c *scram.Credential) string {
 	return fmt.Sprintf("%x", sum[:16])
 }
 
-// ByUID maps the uids of users to their keys. A record is never modified.
-type ByUID map[string]*Record
+// KeyRecords maps the uids of users to their keys. A record is never modified.
+type KeyRecords map[string]*KeyRecord
 
 // document is the content of a key Secret, and of the broker's copy of them all.
 type document struct {
-	Version int   `json:"version"`
-	Users   ByUID `json:"users"`
+	Version int        `json:"version"`
+	Users   KeyRecords `json:"users"`
 }
 
 var (
 	errNewerFormat = errors.New("it has the format of a newer kaas")
-	// ErrDamaged has no detail, because a decoder's message may quote the content.
-	ErrDamaged = errors.New("its content is damaged")
+	// ErrDamagedKeyRecord has no detail, because a decoder's message may quote the content.
+	ErrDamagedKeyRecord = errors.New("its content is damaged")
 )
 
 // Encode returns the content of a key Secret.
-func (r ByUID) Encode() []byte {
+func (r KeyRecords) Encode() []byte {
 	text, _ := json.Marshal(document{formatVersion, r}) // these types always encode
 	return text
 }
 
-// Decode reads what Encode has written.
-func Decode(text []byte) (ByUID, error) {
+// DecodeKeyRecord reads what Encode has written.
+func DecodeKeyRecord(text []byte) (KeyRecords, error) {
 	var d document
 	err := json.Unmarshal(text, &d)
 	if d.Version > formatVersion {
 		return nil, errNewerFormat
 	}
 	if err != nil || d.Version != formatVersion {
-		return nil, ErrDamaged
+		return nil, ErrDamagedKeyRecord
 	}
 	for _, r := range d.Users {
 		if !r.valid() {
-			return nil, ErrDamaged
+			return nil, ErrDamagedKeyRecord
 		}
 	}
 	return d.Users, nil

@@ -1,4 +1,4 @@
-package keyrecord
+package auth
 
 import (
 	"crypto/sha256"
@@ -23,7 +23,7 @@ type SpecKeys struct {
 }
 
 // Counting returns those keys of a spec that count instead of the record's. The record may be nil.
-func (r *Record) Counting(spec SpecKeys) (sha512, sha256 *scram.Credential) {
+func (r *KeyRecord) Counting(spec SpecKeys) (sha512, sha256 *scram.Credential) {
 	if r == nil {
 		return spec.SHA512, spec.SHA256
 	}
@@ -34,7 +34,7 @@ func (r *Record) Counting(spec SpecKeys) (sha512, sha256 *scram.Credential) {
 		case r.Strict:
 			return strings.Contains(spec.Marks, r.Mark(c))
 		}
-		return Fingerprint(c) != replaced
+		return KeyFingerprint(c) != replaced
 	}
 	if counts(spec.SHA512, r.Replaces) {
 		sha512 = spec.SHA512
@@ -47,7 +47,7 @@ func (r *Record) Counting(spec SpecKeys) (sha512, sha256 *scram.Credential) {
 
 // Choose returns what a user logs in with. The record's keys for SCRAM-SHA-256 count only together
 // with those for SCRAM-SHA-512, so a password that an admin request has replaced ends for both.
-func (r *Record) Choose(spec SpecKeys) (sha512, sha256 *scram.Credential) {
+func (r *KeyRecord) Choose(spec SpecKeys) (sha512, sha256 *scram.Credential) {
 	sha512, sha256 = r.Counting(spec)
 	if r == nil || sha512 != nil {
 		return sha512, sha256
@@ -59,7 +59,7 @@ func (r *Record) Choose(spec SpecKeys) (sha512, sha256 *scram.Credential) {
 }
 
 // Mark returns the mark of a credential that is set while the record is in force.
-func (r *Record) Mark(c *scram.Credential) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%x %s", r.Salt, Fingerprint(c)))
+func (r *KeyRecord) Mark(c *scram.Credential) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x %s", r.Salt, KeyFingerprint(c)))
 	return fmt.Sprintf("%x", sum[:16])
 }
