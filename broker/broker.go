@@ -14,7 +14,6 @@ import (
 	"kaas/auth/quota"
 	"kaas/auth/sasl"
 	"kaas/broker/coordinators"
-	"kaas/broker/firstuse"
 	"kaas/broker/lag"
 	"kaas/broker/observer"
 	"kaas/broker/served"
@@ -126,7 +125,7 @@ type Broker struct {
 	dispatch dispatcher
 
 	// firstUse makes topics for clients that name them.
-	firstUse firstuse.Topics
+	firstUse autoCreator
 
 	data dataPart
 	// coordinators of groups and transactions; set by New.

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"kaas/broker/leftover"
 	"kaas/broker/served"
 	"kaas/cluster/trash"
 	"kaas/internal/limits"
@@ -60,7 +59,7 @@ func (s *standalone) ignores(resource *meta.KafkaTopic) bool {
 }
 
 func (s *standalone) beforeFirstList(objects []meta.Object) {
-	leftover.FinishDeletions(s.Store, s.Resources, objects, s.Logger)
+	FinishDeletions(s.Store, s.Resources, objects, s.Logger)
 	s.resumeTrash()
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/broker/leftover"
 	"kaas/cluster/trash"
 	"kaas/internal/limits"
 	"kaas/logstore"
@@ -20,7 +19,7 @@ func (s *standalone) afterFirstList(ctx context.Context, objects []meta.Object) 
 	for _, log := range s.Store.All() {
 		sizes[log] = log.SizeBytes()
 	}
-	leftover.SetAside(s.Store, s.Resources, objects, s.Logger, func(log *logstore.Partition) bool {
+	SetAside(s.Store, s.Resources, objects, s.Logger, func(log *logstore.Partition) bool {
 		return inTrash(log) || meta.IsInternalTopicName(log.Topic) && !isServed(log)
 	})
 	s.listSetAside(sizes)

@@ -1,4 +1,4 @@
-package firstuse
+package broker
 
 import (
 	"context"
@@ -23,9 +23,9 @@ const (
 	autoCreateStalledWaitMs = 100
 )
 
-// Topics makes topics on first use. Its exported fields are set before the first
+// autoCreator makes topics on first use. Its exported fields are set before the first
 // request and not changed after.
-type Topics struct {
+type autoCreator struct {
 	Config *config.Broker
 	Clock  func() time.Time
 	Logger *slog.Logger
@@ -39,7 +39,7 @@ type Topics struct {
 
 // Create makes the topics and waits until they are served, but not longer than a
 // reply may; what was begun goes on.
-func (t *Topics) Create(creator meta.TopicCreator, names []string) {
+func (t *autoCreator) Create(creator meta.TopicCreator, names []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), t.wait())
 	defer cancel()
 	for _, name := range names {
@@ -58,7 +58,7 @@ func (t *Topics) Create(creator meta.TopicCreator, names []string) {
 // order, so a client's Fetch waits behind its FindCoordinator: where topics do not
 // come to be (a full disk), one reply in autoCreateStalledMs waits long, and
 // the others answer nearly at once, as Kafka's always do.
-func (t *Topics) wait() time.Duration {
+func (t *autoCreator) wait() time.Duration {
 	if monotonic.Millis(t.Clock()) < t.stalledUntilMs.Load() {
 		return autoCreateStalledWaitMs * time.Millisecond
 	}
@@ -67,7 +67,7 @@ func (t *Topics) wait() time.Duration {
 
 // shape is with how many partitions and which settings a topic is made: an internal
 // topic has its own (Kafka: DefaultAutoTopicCreationManager.creatableTopic).
-func (t *Topics) shape(name string) (partitions int32, overrides map[string]string) {
+func (t *autoCreator) shape(name string) (partitions int32, overrides map[string]string) {
 	switch name {
 	case meta.ConsumerOffsetsTopic:
 		return t.Config.OffsetsTopicNumPartitions, compacted(t.Config.OffsetsTopicSegmentBytes)
@@ -86,7 +86,7 @@ func (t *Topics) shape(name string) (partitions int32, overrides map[string]stri
 
 // InternalResource is the resource of an internal topic that has this many partitions on disk. With
 // none, it has the configured number.
-func (t *Topics) InternalResource(name string, partitions int32) *meta.KafkaTopic {
+func (t *autoCreator) InternalResource(name string, partitions int32) *meta.KafkaTopic {
 	topic := meta.NewKafkaTopic(name)
 	topic.Metadata.Labels = map[string]string{meta.InternalLabel: "true"}
 	configured, overrides := t.shape(name)

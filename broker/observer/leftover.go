@@ -1,4 +1,4 @@
-package leftover
+package observer
 
 import (
 	"log/slog"

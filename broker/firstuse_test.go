@@ -1,4 +1,4 @@
-package firstuse
+package broker
 
 import (
 	"context"
@@ -25,7 +25,7 @@ func TestTopicsThatDoNotComeToBeHoldUpOneReplyOnly(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	creator := &stalledCreator{}
-	topics := &Topics{Config: config.DefaultBroker(), Clock: func() time.Time { return now }, Logger: slog.New(slog.DiscardHandler)}
+	topics := &autoCreator{Config: config.DefaultBroker(), Clock: func() time.Time { return now }, Logger: slog.New(slog.DiscardHandler)}
 	for _, name := range []string{meta.ConsumerOffsetsTopic, meta.ConsumerOffsetsTopic, "t"} {
 		topics.Create(creator, []string{name})
 	}
@@ -44,7 +44,7 @@ func TestTopicsThatDoNotComeToBeHoldUpOneReplyOnly(t *testing.T) {
 // would leave groups or transactions without a coordinator.
 func TestInternalTopicsCanBeMade(t *testing.T) {
 	t.Parallel()
-	topics := &Topics{Config: config.DefaultBroker()}
+	topics := &autoCreator{Config: config.DefaultBroker()}
 	for _, name := range []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic} {
 		partitions, overrides := topics.shape(name)
 		if partitions != 50 {

@@ -1,4 +1,6 @@
-// Package firstuse makes topics because a client names them: auto-creation by
+package broker
+
+// MERGED firstuse makes topics because a client names them: auto-creation by
 // Metadata, and the internal topics that FindCoordinator needs. It knows with what
 // each of them is made and how long a reply may wait for it.
 //
@@ -9,4 +11,3 @@
 // # Goroutines and locks
 //
 // None. Create blocks and runs on the worker pool.
-package firstuse
