@@ -19,9 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/cluster/assignment"
+	"kaas/cluster/lease"
 	"kaas/cluster/trash"
-	"kaas/internal/cluster/membership"
-	"kaas/internal/k8s/brokerapi"
 	"kaas/internal/testkit/storetest"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/client"
@@ -70,12 +69,12 @@ func (soleLeases) Lead(ctx context.Context, term func(context.Context)) error {
 	return nil
 }
 
-func (soleLeases) Status(assignment.IncarnationID) membership.Status {
-	return membership.Status{Live: true, Started: true, Renewed: time.Now()}
+func (soleLeases) Status(assignment.IncarnationID) assignment.LeaseStatus {
+	return assignment.LeaseStatus{Live: true, Started: true, Renewed: time.Now()}
 }
 
 func (soleLeases) Changed() <-chan struct{}                            { return nil }
-func (soleLeases) Publish(context.Context, membership.Placement) error { return nil }
+func (soleLeases) Publish(context.Context, assignment.Placement) error { return nil }
 
 func newFakeCluster(t *testing.T) *fakeCluster {
 	t.Parallel()
@@ -107,7 +106,7 @@ func (f *fakeCluster) newBroker(overrides ...string) *Server {
 	cfg, _, err := config.LoadBroker(nil, nil, append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "http.address=", "log.dirs=" + f.dir,
 		"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=1"}, overrides...))
 	testutil.Must(f.t, err)
-	api := brokerapi.API{Client: f.client, Config: cfg, Logger: obs.Discard()}
+	api := lease.API{Client: f.client, Config: cfg, Logger: obs.Discard()}
 	s := New(Options{Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar), Kubernetes: api})
 	s.mode.(*clusterMode).testStore, s.testLeases = storetest.Plain(brokerConnection{f.api, &f.away}), soleLeases{}
 	return s

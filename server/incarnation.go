@@ -13,7 +13,6 @@ import (
 	"kaas/archive/bucket"
 	"kaas/cluster/assignment"
 	"kaas/cluster/sharedvolume"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/limits"
 	"kaas/internal/lineage"
 	"kaas/internal/vfs"
@@ -39,7 +38,7 @@ type incarnation struct {
 	nodeID int32
 	pool   *sharedvolume.Pool
 	log    assignment.Log
-	lease  membership.Lease
+	lease  assignment.Lease
 	run    *sharedvolume.Run
 	peers  *peer.Node
 	logger *slog.Logger
@@ -95,11 +94,11 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 	s.logger.Info("joining the cluster", slog.Int64("incarnation", int64(i.ID)), slog.Bool("resumed", i.Resumed))
 	i.pool.Log().Connect(i.peers, i.ID)
 	i.run = i.pool.StartRun(cfg.NodeID)
-	lease := membership.Options{
+	lease := assignment.LeaseOptions{
 		Config: cfg, ClusterID: i.pool.ClusterID(), Version: s.version, Addr: s.Addr, Logger: s.logger,
 		Incarnation: i.ID, FenceRead: i.fenceRead, Unused: i.unused, Marks: i.run.Marks,
 		VolumeWritten: i.run.Written, Assignment: i.log.Current,
-		Backup: func() *membership.Backup { return (*membership.Backup)(s.backupReport()) },
+		Backup: func() *assignment.BackupStatus { return (*assignment.BackupStatus)(s.backupReport()) },
 
 		ResourceBytes: s.memory.Resources.LimitBytes(),
 	}
@@ -177,7 +176,7 @@ func (m *clusterMode) awaitNodeID(ctx context.Context, s *Server, log assignment
 	})
 }
 
-// unused implements membership.Options.Unused.
+// unused implements assignment.LeaseOptions.Unused.
 func (i *incarnation) unused() bool {
 	for _, topic := range i.log.Current().Topics {
 		if !meta.IsInternalTopicName(topic.Name) {

@@ -6,7 +6,6 @@ import (
 
 	"kaas/auth"
 	"kaas/cluster/assignment"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/lineage"
 	"kaas/internal/objstore"
 	"kaas/kube/cache"
@@ -31,7 +30,7 @@ type Kubernetes interface {
 	// AwaitNodeID returns when no other process runs with this broker's node.id.
 	AwaitNodeID(ctx context.Context, log assignment.Log, waiting func(reason string)) error
 	// StartLease does not wait for the API server.
-	StartLease(membership.Options) membership.Lease
+	StartLease(assignment.LeaseOptions) assignment.Lease
 }
 
 // BucketOpener returns the store at a URL, for a process with that much memory. It makes no request.

@@ -13,7 +13,6 @@ import (
 	"kaas/cluster/assignment"
 	"kaas/cluster/controller"
 	"kaas/cluster/member"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/limits"
 	"kaas/meta"
 )
@@ -49,8 +48,8 @@ func (s *Server) recoverPartitions(ctx context.Context) error {
 	s.member = member.New(member.Options{
 		Log: i.log, Self: i.ID, NodeID: s.config.NodeID, Store: s.store, Volumes: i.pool, Broker: s.broker,
 		Drain: controller.Drain, End: i.end, Logger: s.logger, Metrics: s.registry, ServesSchemas: s.servesSchemas(),
-		TookOver: func(from []int32, partitions int) { i.lease.Note(membership.Takeover, from, partitions) },
-		Moved:    func(to []int32, partitions int) { i.lease.Note(membership.Move, to, partitions) },
+		TookOver: func(from []int32, partitions int) { i.lease.Note(assignment.TakeoverActivity, from, partitions) },
+		Moved:    func(to []int32, partitions int) { i.lease.Note(assignment.MoveActivity, to, partitions) },
 	})
 	return s.member.Recover(ctx)
 }
@@ -67,7 +66,7 @@ func (s *Server) startMember(context.Context) error {
 		Log: i.log, NodeID: s.config.NodeID, Leases: cmp.Or[controller.Leases](s.testLeases, i.lease), Pool: i.pool, Topics: s.wantedTopics, Logger: s.logger, Metrics: s.registry,
 		DisableBalancing: !s.config.AutoLeaderRebalanceEnable,
 		Elected:          i.pool.Log().BypassProxy,
-		FailedOver:       func(node int32) { i.lease.Note(membership.Failover, []int32{node}, 0) },
+		FailedOver:       func(node int32) { i.lease.Note(assignment.FailoverActivity, []int32{node}, 0) },
 	})
 	s.controller.Store(c)
 	s.onStop("the controller", s.stopController)

@@ -7,7 +7,6 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/cluster/sharedvolume"
-	"kaas/internal/cluster/membership"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -29,12 +28,12 @@ type Options struct {
 	Elected func()
 }
 
-// Leases is the part of membership.Lease that the controller uses.
+// Leases is the part of assignment.Lease that the controller uses.
 type Leases interface {
 	Lead(ctx context.Context, term func(context.Context)) error
-	Status(assignment.IncarnationID) membership.Status
+	Status(assignment.IncarnationID) assignment.LeaseStatus
 	Changed() <-chan struct{}
-	Publish(context.Context, membership.Placement) error
+	Publish(context.Context, assignment.Placement) error
 }
 
 // Pool is this broker's *sharedvolume.Pool.

@@ -17,7 +17,6 @@ import (
 	"kaas/cluster/lease"
 	"kaas/cluster/sharedvolume"
 	"kaas/internal/clock"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/testkit/kubeenv"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/client"
@@ -75,7 +74,7 @@ func (s *simulation) startNodes(count int, overrides ...string) (nodes []*node) 
 			n.id = c.AddIncarnation(assignment.Incarnation{NodeID: i, Phase: assignment.Starting, Endpoints: announced, Volumes: []string{"home"}}).ID
 		})
 		logger := slog.New(slog.NewTextHandler(s.Output(), nil)).With("node", i)
-		lease := lease.Start(n.client, membership.Options{Config: cfg, Incarnation: n.id, Logger: logger, Addr: func(string) net.Addr { return nil }})
+		lease := lease.Start(n.client, assignment.LeaseOptions{Config: cfg, Incarnation: n.id, Logger: logger, Addr: func(string) net.Addr { return nil }})
 		s.Cleanup(lease.Stop)
 		lease.MarkStarted()
 		n.controller = Start(Options{Log: s.log, NodeID: i, Leases: lease, Pool: emptyPool{}, Topics: s, Logger: logger})

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/limits"
 )
 
@@ -22,7 +21,7 @@ const (
 )
 
 // judge needs to know for how long the controller has seen the incarnation in its phase.
-func judge(phase assignment.Phase, lease membership.Status, since, now time.Time) verdict {
+func judge(phase assignment.Phase, lease assignment.LeaseStatus, since, now time.Time) verdict {
 	switch phase {
 	case assignment.Starting:
 		// Until its first renewal is seen, the Lease says nothing about this start.

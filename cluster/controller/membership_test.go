@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/limits"
 	"kaas/meta"
 )
@@ -17,25 +16,25 @@ func TestVerdicts(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		phase   assignment.Phase
-		lease   membership.Status
+		lease   assignment.LeaseStatus
 		waited  time.Duration
 		holding bool
 		want    assignment.Phase
 	}{
-		{"recovering", assignment.Starting, membership.Status{Live: true, Renewed: later}, time.Hour, true, assignment.Starting},
-		{"started", assignment.Starting, membership.Status{Live: true, Started: true, Renewed: later}, 0, false, assignment.Running},
-		{"killed in its start", assignment.Starting, membership.Status{Expired: true, Renewed: later}, 0, false, assignment.Dead},
-		{"just resumed", assignment.Starting, membership.Status{Expired: true, Renewed: earlier}, 0, true, assignment.Starting},
-		{"no Lease, nothing held", assignment.Starting, membership.Status{Expired: true}, time.Hour, false, assignment.Starting},
-		{"no Lease", assignment.Starting, membership.Status{Expired: true}, limits.ControllerGrace, true, assignment.Dead},
-		{"outage", assignment.Running, membership.Status{Renewed: earlier}, time.Hour, true, assignment.Running},
-		{"killed", assignment.Running, membership.Status{Expired: true, Renewed: earlier}, 0, true, assignment.Dead},
-		{"killed in its stop", assignment.Stopping, membership.Status{Expired: true, Renewed: earlier}, 0, true, assignment.Dead},
-		{"restart of the cluster", assignment.Stopped, membership.Status{}, 0, true, assignment.Stopped},
-		{"did not come back", assignment.Stopped, membership.Status{Expired: true}, 0, true, assignment.Dead},
-		{"did not hand over", assignment.Stopped, membership.Status{Renewed: earlier}, 0, true, assignment.Dead},
-		{"may resume", assignment.Stopped, membership.Status{Expired: true, Renewed: earlier}, time.Minute, false, assignment.Stopped},
-		{"scaled away", assignment.Stopped, membership.Status{Expired: true}, limits.ControllerForgetStopped, false, assignment.Dead},
+		{"recovering", assignment.Starting, assignment.LeaseStatus{Live: true, Renewed: later}, time.Hour, true, assignment.Starting},
+		{"started", assignment.Starting, assignment.LeaseStatus{Live: true, Started: true, Renewed: later}, 0, false, assignment.Running},
+		{"killed in its start", assignment.Starting, assignment.LeaseStatus{Expired: true, Renewed: later}, 0, false, assignment.Dead},
+		{"just resumed", assignment.Starting, assignment.LeaseStatus{Expired: true, Renewed: earlier}, 0, true, assignment.Starting},
+		{"no Lease, nothing held", assignment.Starting, assignment.LeaseStatus{Expired: true}, time.Hour, false, assignment.Starting},
+		{"no Lease", assignment.Starting, assignment.LeaseStatus{Expired: true}, limits.ControllerGrace, true, assignment.Dead},
+		{"outage", assignment.Running, assignment.LeaseStatus{Renewed: earlier}, time.Hour, true, assignment.Running},
+		{"killed", assignment.Running, assignment.LeaseStatus{Expired: true, Renewed: earlier}, 0, true, assignment.Dead},
+		{"killed in its stop", assignment.Stopping, assignment.LeaseStatus{Expired: true, Renewed: earlier}, 0, true, assignment.Dead},
+		{"restart of the cluster", assignment.Stopped, assignment.LeaseStatus{}, 0, true, assignment.Stopped},
+		{"did not come back", assignment.Stopped, assignment.LeaseStatus{Expired: true}, 0, true, assignment.Dead},
+		{"did not hand over", assignment.Stopped, assignment.LeaseStatus{Renewed: earlier}, 0, true, assignment.Dead},
+		{"may resume", assignment.Stopped, assignment.LeaseStatus{Expired: true, Renewed: earlier}, time.Minute, false, assignment.Stopped},
+		{"scaled away", assignment.Stopped, assignment.LeaseStatus{Expired: true}, limits.ControllerForgetStopped, false, assignment.Dead},
 	} {
 		s := simulate(t, 1)
 		if test.holding {
@@ -58,8 +57,8 @@ var announced = map[string]meta.Endpoint{"PLAINTEXT": {Host: "broker.example", P
 // startedLeases shows every Lease as live and started.
 type startedLeases struct{ Leases }
 
-func (startedLeases) Status(assignment.IncarnationID) membership.Status {
-	return membership.Status{Live: true, Started: true, Renewed: time.Now()}
+func (startedLeases) Status(assignment.IncarnationID) assignment.LeaseStatus {
+	return assignment.LeaseStatus{Live: true, Started: true, Renewed: time.Now()}
 }
 
 // A broker that could not release its Lease starts again before that has expired.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/cluster/membership"
 )
 
 // firstExpired shows the Lease of incarnation 1 as expired.
@@ -16,8 +15,8 @@ type firstExpired struct {
 	excused bool
 }
 
-func (l firstExpired) Status(id assignment.IncarnationID) membership.Status {
-	return membership.Status{Live: id != 1, Expired: id == 1, Excused: l.excused}
+func (l firstExpired) Status(id assignment.IncarnationID) assignment.LeaseStatus {
+	return assignment.LeaseStatus{Live: id != 1, Expired: id == 1, Excused: l.excused}
 }
 
 func TestOutageIsReportedBeforeAnyAppend(t *testing.T) {

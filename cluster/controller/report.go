@@ -12,7 +12,6 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/clock"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/obs"
@@ -30,7 +29,7 @@ const (
 // report tells the operator where the partitions are, whenever that has changed.
 func (t *term) report(ctx context.Context) {
 	warnings, volumeWarnings := obs.Limited{Every: time.Minute}, obs.Limited{Every: time.Minute}
-	var last membership.Placement
+	var last assignment.Placement
 	var lastAt time.Time
 	for clock.Sleep(ctx, placementInterval) {
 		state := t.Log.Current()
@@ -58,7 +57,7 @@ func (t *term) report(ctx context.Context) {
 }
 
 // firstWithoutVolume finds a topic with unplaced partitions, none of whose volumes is in the pool.
-func firstWithoutVolume(wanted []WantedTopic, placement membership.Placement) *WantedTopic {
+func firstWithoutVolume(wanted []WantedTopic, placement assignment.Placement) *WantedTopic {
 	inPool := func(name string) bool { _, ok := placement.Volumes[name]; return ok }
 	for i, topic := range wanted {
 		if len(topic.Volumes) > 0 && placement.Topics[topic.ID.String()][""] > 0 && !slices.ContainsFunc(topic.Volumes, inPool) {
@@ -68,11 +67,11 @@ func firstWithoutVolume(wanted []WantedTopic, placement membership.Placement) *W
 	return nil
 }
 
-func summarize(state *assignment.State, wanted []WantedTopic, home string) membership.Placement {
-	placement := membership.Placement{Controller: state.Controller, Led: map[int32]int32{}, Volumes: map[string]membership.VolumeUse{}}
+func summarize(state *assignment.State, wanted []WantedTopic, home string) assignment.Placement {
+	placement := assignment.Placement{Controller: state.Controller, Led: map[int32]int32{}, Volumes: map[string]assignment.VolumeUse{}}
 	add := func(volume string, partitions, brokers int32) {
 		use := placement.Volumes[volume]
-		placement.Volumes[volume] = membership.VolumeUse{Partitions: use.Partitions + partitions, Brokers: use.Brokers + brokers}
+		placement.Volumes[volume] = assignment.VolumeUse{Partitions: use.Partitions + partitions, Brokers: use.Brokers + brokers}
 	}
 	for name := range state.Volumes {
 		add(name, 0, 0)

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/cluster/membership"
+	"kaas/cluster/assignment"
 	"kaas/internal/limits"
 )
 
@@ -21,7 +21,7 @@ const (
 
 // Activity is something that a broker has done lately. It does not change once it is in the Lease.
 type Activity struct {
-	Kind membership.ActivityKind `json:"kind"`
+	Kind assignment.ActivityKind `json:"kind"`
 	// AtMs is the Unix time at which it was entered. It tells a broker's activities of one kind apart.
 	AtMs int64 `json:"atMs"`
 	// Brokers are the node ids of the other brokers involved, ascending.
@@ -33,19 +33,19 @@ type Activity struct {
 type activities struct {
 	mu sync.Mutex
 	// +checklocks:mu
-	pending map[membership.ActivityKind]Activity
+	pending map[assignment.ActivityKind]Activity
 	// entered has the newest last.
 	// +checklocks:mu
-	entered map[membership.ActivityKind][]Activity
+	entered map[assignment.ActivityKind][]Activity
 }
 
 // Note reports an activity with one of the next renewals. It does not block.
-func (l *Lease) Note(kind membership.ActivityKind, brokers []int32, partitions int) {
+func (l *Lease) Note(kind assignment.ActivityKind, brokers []int32, partitions int) {
 	a := &l.activities
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.pending == nil {
-		a.pending, a.entered = map[membership.ActivityKind]Activity{}, map[membership.ActivityKind][]Activity{}
+		a.pending, a.entered = map[assignment.ActivityKind]Activity{}, map[assignment.ActivityKind][]Activity{}
 	}
 	sum := a.pending[kind]
 	brokers = slices.Concat(sum.Brokers, brokers)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/limits"
 )
 
@@ -166,7 +165,7 @@ func (h *history) silentFor(seen, now time.Time) time.Duration {
 	return h.confirmed.Sub(seen)
 }
 
-func (h *history) status(id assignment.IncarnationID, now time.Time) membership.Status {
+func (h *history) status(id assignment.IncarnationID, now time.Time) assignment.LeaseStatus {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var lease observedLease
@@ -177,7 +176,7 @@ func (h *history) status(id assignment.IncarnationID, now time.Time) membership.
 	if lease.renewed.IsZero() || timeout == 0 {
 		timeout = max(timeout, h.session, limits.ControllerGrace)
 	}
-	return membership.Status{
+	return assignment.LeaseStatus{
 		Live: lease.live(now), Started: lease.live(now) && !lease.Broker.Starting,
 		Expired: id != h.self && h.silentFor(lease.seen, now) >= timeout, Renewed: lease.renewed,
 		Excused: lease.stalled || !lease.resumed.IsZero() && h.confirmed.Sub(lease.resumed) < timeout,
@@ -207,7 +206,7 @@ func (h *history) controllerVacant(identity string, now time.Time) (vacant bool,
 }
 
 // Status returns what this broker knows of an incarnation's Lease.
-func (l *Lease) Status(id assignment.IncarnationID) membership.Status {
+func (l *Lease) Status(id assignment.IncarnationID) assignment.LeaseStatus {
 	return l.history.status(id, time.Now())
 }
 

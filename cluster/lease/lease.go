@@ -28,7 +28,6 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/base/millis"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/k8s/election"
 	"kaas/internal/limits"
 	"kaas/internal/lineage"
@@ -69,9 +68,9 @@ type Broker struct {
 	// Unused is set while the volume has no topics but internal ones.
 	Unused bool `json:"unused,omitempty"`
 	// Process lets a later process on the same machine see that this one has ended.
-	Process    string             `json:"process,omitempty"`
-	Activities []Activity         `json:"activities,omitempty"`
-	Backup     *membership.Backup `json:"backup,omitempty"`
+	Process    string                   `json:"process,omitempty"`
+	Activities []Activity               `json:"activities,omitempty"`
+	Backup     *assignment.BackupStatus `json:"backup,omitempty"`
 	// Marks say how far this process has got on each volume.
 	Marks map[string]lineage.Mark `json:"marks,omitempty"`
 	// ResourceBytes is the broker's memory for resources. The operator refuses partitions beyond it.
@@ -90,7 +89,7 @@ type Listener struct {
 
 // Lease renews this broker's Lease and watches the others until Stop.
 type Lease struct {
-	options            membership.Options
+	options            assignment.LeaseOptions
 	client             *client.Client
 	api                func() (*rest.RESTClient, error)
 	host               string
@@ -106,7 +105,7 @@ type Lease struct {
 }
 
 // Start begins to renew the Lease and returns without waiting for the API server.
-func Start(client *client.Client, o membership.Options) *Lease {
+func Start(client *client.Client, o assignment.LeaseOptions) *Lease {
 	host, err := os.Hostname()
 	if err != nil {
 		o.Logger.Warn("cannot read the host name for the broker's Lease", "error", err)
@@ -146,7 +145,7 @@ func (l *Lease) Stop() {
 	l.running.Wait()
 }
 
-func describe(o membership.Options, host string, started bool) Broker {
+func describe(o assignment.LeaseOptions, host string, started bool) Broker {
 	b := Broker{ID: o.Config.NodeID, ClusterID: o.ClusterID, Host: cmp.Or(os.Getenv("MY_POD_NAME"), host), Version: o.Version}
 	b.Incarnation, b.Starting = o.Incarnation, !started
 	b.ResourceBytes = o.ResourceBytes

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
-	"kaas/internal/cluster/membership"
+	"kaas/cluster/assignment"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/client"
 	"kaas/meta/config"
@@ -74,11 +74,11 @@ func (s *fakeServer) record(t *testing.T) (r Record) {
 }
 
 type testBroker struct {
-	membership.Options
+	assignment.LeaseOptions
 	Client *client.Client
 }
 
-func (b testBroker) start() *Lease { return Start(b.Client, b.Options) }
+func (b testBroker) start() *Lease { return Start(b.Client, b.LeaseOptions) }
 
 func options(t *testing.T, server *fakeServer) testBroker {
 	cfg, _, err := config.LoadBroker(nil, nil, []string{
@@ -92,7 +92,7 @@ func options(t *testing.T, server *fakeServer) testBroker {
 	}
 	client.Dynamic, err = dynamic.NewForConfigAndClient(client.Config, client.HTTP)
 	testutil.Must(t, err)
-	return testBroker{Client: client, Options: membership.Options{
+	return testBroker{Client: client, LeaseOptions: assignment.LeaseOptions{
 		Config: cfg, ClusterID: "id", Version: "v", Logger: obs.Discard(),
 		Addr: func(string) net.Addr { return &net.TCPAddr{IP: net.IPv6zero, Port: 4000} },
 	}}
@@ -100,7 +100,7 @@ func options(t *testing.T, server *fakeServer) testBroker {
 
 func TestAddresses(t *testing.T) {
 	t.Parallel()
-	got := fmt.Sprint(describe(options(t, nil).Options, "pod", true).Listeners)
+	got := fmt.Sprint(describe(options(t, nil).LeaseOptions, "pod", true).Listeners)
 	if want := "[{IN PLAINTEXT pod:4000} {OUT PLAINTEXT kafka.example:31000}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"kaas/internal/cluster/membership"
+	"kaas/cluster/assignment"
 	"kaas/internal/limits"
 	"kaas/meta/config"
 )
@@ -19,7 +19,7 @@ const placementAnnotation = "kaas.io/placement"
 func PlacementLeaseName(cfg *config.Broker) string { return cfg.KubernetesCluster() + "-placement" }
 
 // Publish replaces the controller's report.
-func (l *Lease) Publish(ctx context.Context, placement membership.Placement) error {
+func (l *Lease) Publish(ctx context.Context, placement assignment.Placement) error {
 	ctx, cancel := context.WithTimeout(ctx, limits.OperatorRequestTimeout)
 	defer cancel()
 	lease := &unstructured.Unstructured{}
@@ -28,8 +28,8 @@ func (l *Lease) Publish(ctx context.Context, placement membership.Placement) err
 }
 
 // ParsePlacement reads the Lease that Publish writes.
-func ParsePlacement(lease *unstructured.Unstructured) (*membership.Placement, error) {
-	var placement membership.Placement
+func ParsePlacement(lease *unstructured.Unstructured) (*assignment.Placement, error) {
+	var placement assignment.Placement
 	if err := json.Unmarshal([]byte(lease.GetAnnotations()[placementAnnotation]), &placement); err != nil {
 		return nil, fmt.Errorf("annotation %s: %w", placementAnnotation, err)
 	}

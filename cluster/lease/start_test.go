@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/limits"
 	"kaas/internal/lineage"
 	"kaas/internal/testkit/testutil"
@@ -65,7 +64,7 @@ func TestRestartAfterACrash(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			server := &fakeServer{}
 			o := options(t, server)
-			crashed := &Lease{options: o.Options, client: o.Client, session: testSession, history: newHistory(1, testSession)}
+			crashed := &Lease{options: o.LeaseOptions, client: o.Client, session: testSession, history: newHistory(1, testSession)}
 			crashed.api = leaseAPI(o.Client)
 			testutil.Must(t, crashed.applyBroker(t.Context(), time.Second, Broker{ID: 7, Incarnation: 1, Process: c.process}, "pod"))
 			time.Sleep(c.age)
@@ -111,7 +110,7 @@ func TestActivitiesAreAddedUpAndBounded(t *testing.T) {
 	now, partitions := time.Unix(1e9, 0), map[int64]int{}
 	const notes = 1000
 	for i := range notes {
-		l.Note(membership.Move, []int32{int32(i % 3)}, 2)
+		l.Note(assignment.MoveActivity, []int32{int32(i % 3)}, 2)
 		now = now.Add(100 * time.Millisecond)
 		recent := l.activities.recent(now, i == notes-1)
 		for _, a := range recent {

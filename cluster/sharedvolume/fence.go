@@ -14,7 +14,6 @@ import (
 	"kaas/cluster/assignment"
 	"kaas/internal/base/uncached"
 	"kaas/internal/clock"
-	"kaas/internal/cluster/fenceproof"
 	"kaas/internal/vfs"
 )
 
@@ -40,7 +39,7 @@ func fenceBlock(id assignment.IncarnationID, word string) []byte {
 // Fence is an incarnation's view of its own fence file.
 type Fence struct {
 	name     string
-	mount    *fenceproof.Mount
+	mount    *ProofMount
 	live     []byte
 	opened   time.Time
 	lastGood atomic.Int64 // nanoseconds since opened
@@ -148,7 +147,7 @@ func (p *Pool) mayReadStale() bool {
 }
 
 // Proofs returns this process's side of the proofs of the fence.
-func (p *Pool) Proofs() *fenceproof.Mount { return p.Home().proofs }
+func (p *Pool) Proofs() *ProofMount { return p.Home().proofs }
 
 // seal overwrites the file, because its owner reads it through an open descriptor.
 func seal(home Volume, id assignment.IncarnationID) error {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/cluster/fenceproof"
 	"kaas/internal/testkit/stalefs"
 	"kaas/internal/testkit/testutil"
 	"kaas/netio/peer"
@@ -67,8 +66,8 @@ func TestProofOnTwoMounts(t *testing.T) {
 	first, second := enterProver(t, a, 0), enterProver(t, b, 1)
 	here, there := first.pool.Proofs(), second.pool.Proofs()
 	reopened := here.Reopens()
-	testutil.Must(t, fenceproof.Prove(t.Context(), relativeDir(second.ID),
-		fenceproof.Side{Do: here.Do}, fenceproof.Side{Do: there.Do}))
+	testutil.Must(t, ProveFence(t.Context(), relativeDir(second.ID),
+		ProofSide{Do: here.Do}, ProofSide{Do: there.Do}))
 	if here.Reopens() != reopened || there.Reopens() != reopened {
 		t.Error("a coherent mount has changed to reopening")
 	}
@@ -159,7 +158,7 @@ func TestFrozenBrokerIsProvedWhenItAnswers(t *testing.T) {
 	testutil.Must(t, joiner.join(t))
 	select {
 	case err := <-joiner.failed:
-		wantError(t, err, fenceproof.ErrStale.Error())
+		wantError(t, err, ErrStaleFence.Error())
 	case <-time.After(time.Minute):
 		t.Error("the proof was not repeated")
 	}
@@ -168,7 +167,7 @@ func TestFrozenBrokerIsProvedWhenItAnswers(t *testing.T) {
 func TestProofWritesOnlyProbes(t *testing.T) {
 	p := enterProver(t, t.TempDir(), 0)
 	for _, file := range []string{filepath.Join(relativeDir(p.ID), FenceName), "../fence.probe-x"} {
-		_, err := p.pool.Proofs().Do(t.Context(), fenceproof.Step{Action: "write", File: file})
+		_, err := p.pool.Proofs().Do(t.Context(), ProofStep{Action: "write", File: file})
 		wantError(t, err, "not the name of a probe")
 	}
 	testutil.Must(t, p.Fence.Check())

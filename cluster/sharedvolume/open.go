@@ -15,7 +15,6 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/base/uncached"
-	"kaas/internal/cluster/fenceproof"
 	"kaas/internal/limits"
 	"kaas/internal/lineage"
 	"kaas/internal/vfs"
@@ -182,7 +181,7 @@ func openHome(o Options, home Volume) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	home.proofs = fenceproof.NewMount(home.files, home.Path, o.Logger)
+	home.proofs = NewProofMount(home.files, home.Path, o.Logger)
 	pool := &Pool{logger: o.Logger, volumes: []Volume{home}, log: log, cleaned: map[assignment.IncarnationID]int{}}
 	name, key := home.join(clusterName, peerKeyName), make([]byte, peerKeyBytes)
 	_, _ = rand.Read(key) // it never fails

@@ -15,7 +15,6 @@ import (
 	"kaas/cluster/assignment"
 	"kaas/internal/base/absence"
 	"kaas/internal/base/uncached"
-	"kaas/internal/cluster/fenceproof"
 	"kaas/logstore/layout"
 )
 
@@ -44,7 +43,7 @@ type Volume struct {
 	Local bool
 
 	files  uncached.Volume
-	proofs *fenceproof.Mount // only of the home volume of a Pool
+	proofs *ProofMount // only of the home volume of a Pool
 }
 
 func (v Volume) join(names ...string) string {

@@ -15,7 +15,6 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/base/uncached"
-	"kaas/internal/cluster/fenceproof"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
@@ -34,7 +33,7 @@ type Incarnation struct {
 	Fence    *Fence
 
 	lock    *nodeLock
-	earlier []*assignment.Incarnation // see fenceproof.Joiner
+	earlier []*assignment.Incarnation // see Joiner
 }
 
 // Close closes the fence and lets another process be this node. It does not change the log.
@@ -62,8 +61,8 @@ func (p *Pool) Start(ctx context.Context, self assignment.Incarnation) (*Incarna
 }
 
 // Joiner returns what proves the fence between an incarnation and those that started before it.
-func (p *Pool) Joiner(i *Incarnation, peers *peer.Node, failed func(error)) fenceproof.Joiner {
-	return fenceproof.Joiner{
+func (p *Pool) Joiner(i *Incarnation, peers *peer.Node, failed func(error)) Joiner {
+	return Joiner{
 		Mount: p.Proofs(), Peers: peers, Log: p.log, Dir: relativeDir(i.ID), Earlier: i.earlier,
 		Logger: p.logger, Failed: failed,
 	}

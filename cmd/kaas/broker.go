@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/archive/stores"
+	"kaas/cluster/lease"
 	"kaas/cmd/kaas/healthsocket"
-	"kaas/internal/k8s/brokerapi"
 	"kaas/internal/limits"
 	"kaas/internal/service/profiler"
 	"kaas/kube/client"
@@ -130,7 +130,7 @@ or in log.dirs if that is set, which must then hold no data. See docs/in-tests.m
 				return err
 			}
 			if client != nil {
-				options.Kubernetes = brokerapi.API{Client: client, Config: cfg, Logger: logger}
+				options.Kubernetes = lease.API{Client: client, Config: cfg, Logger: logger}
 			}
 			notes, err := cfg.CheckContainer(options.Kubernetes != nil)
 			if err != nil {

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"testing"
 
+	"kaas/cluster/assignment"
 	"kaas/cluster/lease"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/obs"
@@ -17,7 +17,7 @@ import (
 func TestTopicsBeyondTheBrokersMemoryAreRefused(t *testing.T) {
 	s := newSite(t)
 	startBroker := func(shareBytes int64) *lease.Lease {
-		lease := lease.Start(s.admin(), membership.Options{
+		lease := lease.Start(s.admin(), assignment.LeaseOptions{
 			Config: s.config("node.id=5"), Logger: obs.Discard(), ResourceBytes: shareBytes,
 		})
 		t.Cleanup(lease.Stop)

@@ -20,8 +20,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
 
+	"kaas/cluster/assignment"
 	"kaas/cluster/lease"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/limits"
 	"kaas/kube/apistore"
 	"kaas/kube/client"
@@ -52,7 +52,7 @@ type clusterController struct {
 	// topicReports holds the newest report on topics that showPlacement has not taken yet.
 	topicReports chan topicVolumes
 	// placement is the controller's report as of the resource version placementVersion, or nil.
-	placement        *membership.Placement
+	placement        *assignment.Placement
 	placementVersion string
 	liveness         liveness
 	failures         obs.Limited

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/cluster/membership"
+	"kaas/cluster/assignment"
 	"kaas/kube/crd"
 	"kaas/meta"
 )
@@ -13,7 +13,7 @@ import (
 // addBackup shows what the archiver's broker reports. Without one, the last known cut stays, since
 // that is what a restore would bring back.
 func addBackup(status, before *crd.ClusterStatus, members []member, now time.Time) {
-	var report *membership.Backup
+	var report *assignment.BackupStatus
 	anyLive := false
 	for _, m := range members {
 		if m.liveFor <= 0 {
@@ -26,7 +26,7 @@ func addBackup(status, before *crd.ClusterStatus, members []member, now time.Tim
 		}
 	}
 	if !anyLive && before.Backup != nil {
-		report = &membership.Backup{URL: before.Backup.URL}
+		report = &assignment.BackupStatus{URL: before.Backup.URL}
 	}
 	status.Conditions = slices.DeleteFunc(status.Conditions, func(c meta.Condition) bool { return c.Type == crd.ConditionBackedUp })
 	if report == nil {

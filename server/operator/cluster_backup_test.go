@@ -7,8 +7,8 @@ import (
 
 	"k8s.io/client-go/util/workqueue"
 
+	"kaas/cluster/assignment"
 	"kaas/cluster/lease"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/crd"
 	"kaas/meta"
@@ -22,12 +22,12 @@ func TestBackupInTheStatus(t *testing.T) {
 	defer c.queue.ShutDown()
 	var stored crd.ClusterStatus
 	// expect reconciles at a second at which the cut is new.
-	expect := func(second time.Duration, liveFor time.Duration, report *membership.Backup, want string) {
+	expect := func(second time.Duration, liveFor time.Duration, report *assignment.BackupStatus, want string) {
 		t.Helper()
 		now, writes := start.Add(second*time.Second), len(api.patches)
 		members := []member{{Broker: lease.Broker{ID: 0}, liveFor: liveFor}, {Broker: lease.Broker{ID: 1, Backup: report}, liveFor: liveFor}}
 		if report != nil {
-			report.URL, members[0].Backup = "s3://b", &membership.Backup{URL: "s3://b"}
+			report.URL, members[0].Backup = "s3://b", &assignment.BackupStatus{URL: "s3://b"}
 			if report.Active {
 				report.LastCut = now
 			}
@@ -47,12 +47,12 @@ func TestBackupInTheStatus(t *testing.T) {
 		}
 	}
 	expect(0, 1, nil, "1 writes")
-	expect(1, 1, &membership.Backup{Active: true, Reason: "Current"}, "2 writes: True Current, cut at 1s")
-	expect(11, 1, &membership.Backup{Active: true, Reason: "Current"}, "2 writes: True Current, cut at 1s")
-	expect(31, 1, &membership.Backup{Active: true, Reason: "Current"}, "3 writes: True Current, cut at 31s")
-	expect(32, 1, &membership.Backup{Active: true, Reason: "Failing", Message: "a"}, "4 writes: False Failing, cut at 32s")
-	expect(33, 1, &membership.Backup{Active: true, Reason: "Failing", Message: "b"}, "4 writes: False Failing, cut at 32s")
-	expect(34, 1, &membership.Backup{}, "5 writes: Unknown NoArchiver, cut at 32s")
+	expect(1, 1, &assignment.BackupStatus{Active: true, Reason: "Current"}, "2 writes: True Current, cut at 1s")
+	expect(11, 1, &assignment.BackupStatus{Active: true, Reason: "Current"}, "2 writes: True Current, cut at 1s")
+	expect(31, 1, &assignment.BackupStatus{Active: true, Reason: "Current"}, "3 writes: True Current, cut at 31s")
+	expect(32, 1, &assignment.BackupStatus{Active: true, Reason: "Failing", Message: "a"}, "4 writes: False Failing, cut at 32s")
+	expect(33, 1, &assignment.BackupStatus{Active: true, Reason: "Failing", Message: "b"}, "4 writes: False Failing, cut at 32s")
+	expect(34, 1, &assignment.BackupStatus{}, "5 writes: Unknown NoArchiver, cut at 32s")
 	expect(35, 0, nil, "6 writes: Unknown NoArchiver, cut at 32s")
 	expect(36, 1, nil, "7 writes")
 }

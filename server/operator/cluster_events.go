@@ -6,8 +6,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"kaas/cluster/assignment"
 	"kaas/cluster/lease"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/limits"
 	"kaas/kube/crd"
 )
@@ -45,11 +45,11 @@ func activityNotice(broker int32, a lease.Activity) (n notice, known bool) {
 	}
 	n = notice{eventType: eventNormal, reason: string(a.Kind)}
 	switch a.Kind {
-	case membership.Failover:
+	case assignment.FailoverActivity:
 		n.eventType, n.message = eventWarning, fmt.Sprintf("The controller, broker %d, has declared %s dead: the Lease was not renewed.", broker, others)
-	case membership.Takeover:
+	case assignment.TakeoverActivity:
 		n.message = fmt.Sprintf("Broker %d has taken over %s from dead %s.", broker, partitions, others)
-	case membership.Move:
+	case assignment.MoveActivity:
 		n.message = fmt.Sprintf("Broker %d has moved %s to %s.", broker, partitions, others)
 	}
 	return n, n.message != ""

@@ -4,26 +4,26 @@ import (
 	"testing"
 	"time"
 
+	"kaas/cluster/assignment"
 	"kaas/cluster/lease"
-	"kaas/internal/cluster/membership"
 	"kaas/kube/crd"
 )
 
 func TestOutageTakesReadyAway(t *testing.T) {
 	live := member{liveFor: time.Second}
 	stalled := member{Broker: lease.Broker{Stalled: true}, liveFor: time.Second}
-	leading := &membership.Placement{Partitions: 9, Led: map[int32]int32{0: 2, 1: 2}}
+	leading := &assignment.Placement{Partitions: 9, Led: map[int32]int32{0: 2, 1: 2}}
 	for name, test := range map[string]struct {
 		second    member
-		placement *membership.Placement
+		placement *assignment.Placement
 		want      string
 	}{
 		"new partitions":    {live, leading, "True BrokersLive"},
 		"no report":         {member{}, nil, "True BrokersLive"},
 		"handed over":       {member{stopped: true}, leading, "True BrokersLive"},
 		"not declared dead": {member{}, leading, "False PartitionsOffline"},
-		"not taken over":    {member{}, &membership.Placement{Leaderless: 2}, "False PartitionsOffline"},
-		"taken over":        {member{}, &membership.Placement{}, "True BrokersLive"},
+		"not taken over":    {member{}, &assignment.Placement{Leaderless: 2}, "False PartitionsOffline"},
+		"taken over":        {member{}, &assignment.Placement{}, "True BrokersLive"},
 		"writes hang":       {stalled, leading, "False VolumeStalled"},
 	} {
 		test.second.ID = 1

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"kaas/cluster/assignment"
 	"kaas/cluster/lease"
-	"kaas/internal/cluster/membership"
 	"kaas/kube/crd"
 	"kaas/meta"
 )
@@ -123,7 +123,7 @@ func clusterStatus(members []member, before *crd.ClusterStatus, generation int64
 
 // addPlacement counts the partitions of a broker that is not live as offline, since the report may
 // be the last one of a cluster that has no controller any more.
-func addPlacement(status *crd.ClusterStatus, placement *membership.Placement) {
+func addPlacement(status *crd.ClusterStatus, placement *assignment.Placement) {
 	if placement == nil {
 		return
 	}
@@ -146,13 +146,13 @@ func addPlacement(status *crd.ClusterStatus, placement *membership.Placement) {
 // addOutage takes Ready away from a cluster that has live brokers but cannot serve all partitions.
 // New partitions do not count, so that creating a topic leaves the condition as it is.
 func addOutage(
-	status, before *crd.ClusterStatus, members []member, placement *membership.Placement, now time.Time,
+	status, before *crd.ClusterStatus, members []member, placement *assignment.Placement, now time.Time,
 ) {
 	ready := &status.Conditions[0]
 	if ready.Status != "True" {
 		return
 	}
-	placement = cmp.Or(placement, &membership.Placement{})
+	placement = cmp.Or(placement, &assignment.Placement{})
 	offline := placement.Leaderless
 	var stalled []int32
 	for _, m := range members {

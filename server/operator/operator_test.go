@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"kaas/cluster/assignment"
 	"kaas/cluster/lease"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/testkit/kubeenv"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/crd"
@@ -95,7 +95,7 @@ func TestKafkaClusterFollowsTheLeases(t *testing.T) {
 	}
 	startBroker := func(cluster string) *lease.Lease {
 		rule := kubeenv.Rule{APIGroups: []string{"coordination.k8s.io"}, Resources: []string{"leases"}, Verbs: []string{"create", "patch"}, ResourceNames: []string{cluster + "-broker-5"}}
-		lease := lease.Start(s.connect(s.env.ServiceAccount(t.Context(), s.namespace, cluster, rule)), membership.Options{
+		lease := lease.Start(s.connect(s.env.ServiceAccount(t.Context(), s.namespace, cluster, rule)), assignment.LeaseOptions{
 			ClusterID: "id", Version: "v", Logger: obs.Discard(),
 			Config: s.config("node.id=5", "kubernetes.cluster.name="+cluster, "advertised.listeners=PLAINTEXT://"+cluster+".example:9092"),
 			Addr:   func(string) net.Addr { return nil },

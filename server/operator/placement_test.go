@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"kaas/cluster/assignment"
 	"kaas/cluster/lease"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/crd"
 	"kaas/meta"
@@ -21,16 +21,16 @@ import (
 func TestActivitiesBecomeEventsOnce(t *testing.T) {
 	s := newSite(t)
 	first := s.start(s.admin())
-	lease := lease.Start(s.admin(), membership.Options{Config: s.config("node.id=5"), Logger: obs.Discard()})
+	lease := lease.Start(s.admin(), assignment.LeaseOptions{Config: s.config("node.id=5"), Logger: obs.Discard()})
 	t.Cleanup(lease.Stop)
-	lease.Note(membership.Takeover, []int32{1}, 4)
+	lease.Note(assignment.TakeoverActivity, []int32{1}, 4)
 	s.awaitEvents("kaas Normal Takeover 1")
 	first.stop()
 	// A repeated Event of the takeover would be ahead of that of the move in its queue.
-	lease.Note(membership.Failover, []int32{2}, 0)
+	lease.Note(assignment.FailoverActivity, []int32{2}, 0)
 	s.start(s.admin())
 	s.awaitEvents("kaas Normal Takeover 1", "kaas Warning Failover 1")
-	lease.Note(membership.Move, []int32{3}, 1)
+	lease.Note(assignment.MoveActivity, []int32{3}, 1)
 	s.awaitEvents("kaas Normal Takeover 1", "kaas Warning Failover 1", "kaas Normal Move 1")
 }
 
@@ -54,11 +54,11 @@ func TestStatusShowsThePlacement(t *testing.T) {
 		})
 	}
 	cfg := s.config("node.id=5")
-	lease := lease.Start(s.admin(), membership.Options{Config: cfg, Logger: obs.Discard(), Addr: func(string) net.Addr { return nil }})
+	lease := lease.Start(s.admin(), assignment.LeaseOptions{Config: cfg, Logger: obs.Discard(), Addr: func(string) net.Addr { return nil }})
 	t.Cleanup(lease.Stop)
 	lease.MarkStarted()
-	testutil.Must(t, lease.Publish(t.Context(), membership.Placement{
-		Controller: 5, Partitions: 3, Led: map[int32]int32{5: 2}, Volumes: map[string]membership.VolumeUse{"fast": {Partitions: 2, Brokers: 1}},
+	testutil.Must(t, lease.Publish(t.Context(), assignment.Placement{
+		Controller: 5, Partitions: 3, Led: map[int32]int32{5: 2}, Volumes: map[string]assignment.VolumeUse{"fast": {Partitions: 2, Brokers: 1}},
 		Topics: topicVolumes{id: {"fast": 2, "": 1}},
 	}))
 	const storage = `"storage":{"partitions":{"fast":2},"volumes":["fast"],"waiting":1}`

@@ -12,7 +12,7 @@ import (
 	"kaas/obs"
 )
 
-// topicVolumes is membership.Placement.Topics.
+// topicVolumes is assignment.Placement.Topics.
 type topicVolumes = map[string]map[string]int32
 
 // showPlacement keeps status.storage of the topics in line with the controller's reports until ctx ends.

@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/cluster/sharedvolume"
 	"kaas/internal/base/uncached"
-	"kaas/internal/cluster/fenceproof"
 	"kaas/internal/vfs"
 	"kaas/obs"
 )
@@ -40,10 +40,10 @@ func (v *volume) proveFence(ctx context.Context) (string, error) {
 			"prove nothing; mount it a second time (NFS: with nosharecache)", v.path, v.second)}
 	}
 	logger := obs.Discard()
-	first := fenceproof.NewMount(uncached.At(v.fs, v.path), v.path, logger)
-	second := fenceproof.NewMount(secondFiles, v.second, logger)
-	err = fenceproof.Prove(ctx, scratch,
-		fenceproof.Side{Name: v.path, Do: first.Do}, fenceproof.Side{Name: v.second, Do: second.Do})
+	first := sharedvolume.NewProofMount(uncached.At(v.fs, v.path), v.path, logger)
+	second := sharedvolume.NewProofMount(secondFiles, v.second, logger)
+	err = sharedvolume.ProveFence(ctx, scratch,
+		sharedvolume.ProofSide{Name: v.path, Do: first.Do}, sharedvolume.ProofSide{Name: v.second, Do: second.Do})
 	detail := "each mount sees the other's write at its next check"
 	if first.Reopens() || second.Reopens() {
 		detail += ", which reopens the file"

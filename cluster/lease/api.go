@@ -1,6 +1,4 @@
-// Package brokerapi implements server.Kubernetes with client-go. Only cmd/kaas connects the two, so
-// a broker in a user's test does not link client-go.
-package brokerapi
+package lease
 
 import (
 	"context"
@@ -8,8 +6,6 @@ import (
 
 	"kaas/auth"
 	"kaas/cluster/assignment"
-	"kaas/cluster/lease"
-	"kaas/internal/cluster/membership"
 	"kaas/internal/lineage"
 	"kaas/kube/apistore"
 	"kaas/kube/cache"
@@ -18,6 +14,9 @@ import (
 	"kaas/meta/config"
 	"kaas/obs"
 )
+
+// MERGED brokerapi implements server.Kubernetes with client-go. Only cmd/kaas connects the two, so
+// a broker in a user's test does not link client-go.
 
 // API is one broker's use of the API server. server.Kubernetes describes its methods.
 type API struct {
@@ -46,15 +45,15 @@ func (a API) UserKeys(file string) auth.DerivedKeys {
 }
 
 func (a API) ExpectedCluster(ctx context.Context) (lineage.Cluster, error) {
-	return lease.Expected(ctx, a.Client, a.Config)
+	return Expected(ctx, a.Client, a.Config)
 }
 
-func (a API) ForgetCommand() string { return lease.ForgetCommand(a.Client, a.Config) }
+func (a API) ForgetCommand() string { return ForgetCommand(a.Client, a.Config) }
 
 func (a API) AwaitNodeID(ctx context.Context, log assignment.Log, waiting func(string)) error {
-	return lease.AwaitNodeID(ctx, a.Client, a.Config, log, waiting)
+	return AwaitNodeID(ctx, a.Client, a.Config, log, waiting)
 }
 
-func (a API) StartLease(o membership.Options) membership.Lease {
-	return lease.Start(a.Client, o)
+func (a API) StartLease(o assignment.LeaseOptions) assignment.Lease {
+	return Start(a.Client, o)
 }

@@ -1,4 +1,4 @@
-package fenceproof
+package sharedvolume
 
 import (
 	"bytes"
@@ -18,9 +18,9 @@ import (
 // probeLifetime is when a probe is removed whose proof was abandoned.
 const probeLifetime = time.Minute
 
-// Mount is this process's side of proofs, and knows how its fence must be read. Its methods may be
+// ProofMount is this process's side of proofs, and knows how its fence must be read. Its methods may be
 // called concurrently.
-type Mount struct {
+type ProofMount struct {
 	files   uncached.Volume
 	root    string
 	logger  *slog.Logger
@@ -34,21 +34,21 @@ type probe struct {
 	reader *uncached.BlockReader
 }
 
-// NewMount returns the side of the volume at root.
-func NewMount(files uncached.Volume, root string, logger *slog.Logger) *Mount {
-	m := &Mount{files: files, root: root, logger: logger}
+// NewProofMount returns the side of the volume at root.
+func NewProofMount(files uncached.Volume, root string, logger *slog.Logger) *ProofMount {
+	m := &ProofMount{files: files, root: root, logger: logger}
 	m.reopens.Store(!uncached.Tested(root))
 	return m
 }
 
 // Reopens reports whether each check must open the fence again. No proof turns that off: the two
 // sides may have shared a cache, and the next broker may join while this one is frozen.
-func (m *Mount) Reopens() bool { return m.reopens.Load() }
+func (m *ProofMount) Reopens() bool { return m.reopens.Load() }
 
 // Do implements Side.Do. It waits for the volume.
-func (m *Mount) Do(_ context.Context, step Step) (Outcome, error) {
+func (m *ProofMount) Do(_ context.Context, step ProofStep) (ProofOutcome, error) {
 	if !filepath.IsLocal(step.File) || !strings.HasPrefix(filepath.Base(step.File), probePrefix) {
-		return Outcome{}, fmt.Errorf("%q is not the name of a probe", step.File)
+		return ProofOutcome{}, fmt.Errorf("%q is not the name of a probe", step.File)
 	}
 	name := filepath.Join(m.root, step.File)
 	block := uncached.TextBlock(fmt.Sprintf("kaas-fence-probe 1 %d", step.Round))
@@ -74,10 +74,10 @@ func (m *Mount) Do(_ context.Context, step Step) (Outcome, error) {
 	default:
 		err = fmt.Errorf("the proof of the fence has no step %q in this release", step.Action)
 	}
-	return Outcome{}, err
+	return ProofOutcome{}, err
 }
 
-func (m *Mount) create(name string, block []byte) error {
+func (m *ProofMount) create(name string, block []byte) error {
 	if err := m.files.PutIfAbsent(name, block, 0o660); err != nil {
 		return err
 	}
@@ -94,10 +94,10 @@ func (m *Mount) create(name string, block []byte) error {
 	return nil
 }
 
-func (m *Mount) check(name string, want []byte) (Outcome, error) {
+func (m *ProofMount) check(name string, want []byte) (ProofOutcome, error) {
 	found, ok := m.probes.Load(name)
 	if !ok {
-		return Outcome{}, fmt.Errorf("the probe %s has expired", name)
+		return ProofOutcome{}, fmt.Errorf("the probe %s has expired", name)
 	}
 	p := found.(*probe)
 	p.mu.Lock()
@@ -105,12 +105,12 @@ func (m *Mount) check(name string, want []byte) (Outcome, error) {
 	reopen := m.Reopens()
 	block, err := p.reader.Read(reopen)
 	if err != nil {
-		return Outcome{}, fmt.Errorf("read %s: %w", name, err)
+		return ProofOutcome{}, fmt.Errorf("read %s: %w", name, err)
 	}
-	return Outcome{Seen: bytes.Equal(block, want), Reopened: reopen}, nil
+	return ProofOutcome{Seen: bytes.Equal(block, want), Reopened: reopen}, nil
 }
 
-func (m *Mount) remove(name string) error {
+func (m *ProofMount) remove(name string) error {
 	found, ok := m.probes.LoadAndDelete(name)
 	if !ok {
 		return nil

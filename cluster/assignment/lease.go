@@ -1,6 +1,4 @@
-// Package membership describes a broker's Lease without Kubernetes' types, so that the server and
-// the controller do not link client-go. cluster/lease implements it.
-package membership
+package assignment
 
 import (
 	"context"
@@ -8,10 +6,12 @@ import (
 	"net"
 	"time"
 
-	"kaas/cluster/assignment"
 	"kaas/internal/lineage"
 	"kaas/meta/config"
 )
+
+// MERGED membership describes a broker's Lease without Kubernetes' types, so that the server and
+// the controller do not link client-go. cluster/lease implements it.
 
 // Lease renews this broker's Lease and watches those of the others until Stop.
 type Lease interface {
@@ -23,9 +23,9 @@ type Lease interface {
 	Stop()
 
 	// Status returns what this broker knows of an incarnation's Lease.
-	Status(assignment.IncarnationID) Status
+	Status(IncarnationID) LeaseStatus
 	// HasFailed reports whether a broker that serves is due to be declared dead.
-	HasFailed(*assignment.Incarnation) bool
+	HasFailed(*Incarnation) bool
 	// Changed returns a channel that is closed when a Status may have changed.
 	Changed() <-chan struct{}
 	// DeclaredDead reports whether a controller has said that this incarnation is dead.
@@ -37,8 +37,8 @@ type Lease interface {
 	Publish(context.Context, Placement) error
 }
 
-// Options describe the broker. The fields before FenceRead are required.
-type Options struct {
+// LeaseOptions describe the broker. The fields before FenceRead are required.
+type LeaseOptions struct {
 	Config    *config.Broker
 	ClusterID string
 	Version   string
@@ -46,18 +46,18 @@ type Options struct {
 	Addr   func(listener string) net.Addr
 	Logger *slog.Logger
 	// Incarnation is this process's incarnation.
-	Incarnation assignment.IncarnationID
+	Incarnation IncarnationID
 	// FenceRead returns the time of the last good read of the incarnation's fence. It must not block.
 	FenceRead func() time.Time
 	// VolumeWritten returns when the last of the broker's periodic writes to the volume has ended,
 	// even with an error. It must not block.
 	VolumeWritten func() time.Time
 	// Assignment returns the current assignment. It must not block.
-	Assignment func() *assignment.State
+	Assignment func() *State
 	// Unused reports whether the volume has only internal topics. It must not block.
 	Unused func() bool
 	// Backup returns nil without a bucket. It must not block.
-	Backup func() *Backup
+	Backup func() *BackupStatus
 	// Marks returns how far this process has got on each volume. It must not block.
 	Marks func() map[string]lineage.Mark
 	// Verify and WrongVolume are set if the volumes could not be compared with the Leases. The Lease
@@ -69,8 +69,8 @@ type Options struct {
 	ResourceBytes int64
 }
 
-// Status is what a broker knows of an incarnation's Lease.
-type Status struct {
+// LeaseStatus is what a broker knows of an incarnation's Lease.
+type LeaseStatus struct {
 	// Live is set if the Lease was renewed within its duration.
 	Live bool
 	// Started is set if the last renewal said that the listeners are open.
@@ -86,4 +86,4 @@ type Status struct {
 }
 
 // Failed reports whether the Lease has expired without an excuse.
-func (s Status) Failed() bool { return s.Expired && !s.Excused }
+func (s LeaseStatus) Failed() bool { return s.Expired && !s.Excused }

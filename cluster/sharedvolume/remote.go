@@ -1,4 +1,4 @@
-package fenceproof
+package sharedvolume
 
 import (
 	"context"
@@ -15,14 +15,14 @@ const servedSteps = 256
 
 // request is the body of peer.FenceProof.
 type request struct {
-	Step
+	ProofStep
 	// Node is the broker that is meant. Another may have got the address of one that died.
 	Node int32 `json:"node"`
 }
 
 // Serve lets other brokers run steps on this mount. It must be called before the broker enters
 // itself into the assignment, so that only an older release lacks the method.
-func (m *Mount) Serve(peers *peer.Node, node int32) {
+func (m *ProofMount) Serve(peers *peer.Node, node int32) {
 	running := make(chan struct{}, servedSteps)
 	peers.HandleBlocking(peer.FenceProof, func(body []byte) ([]byte, error) {
 		select {
@@ -35,7 +35,7 @@ func (m *Mount) Serve(peers *peer.Node, node int32) {
 	})
 }
 
-func (m *Mount) answer(body []byte, node int32) ([]byte, error) {
+func (m *ProofMount) answer(body []byte, node int32) ([]byte, error) {
 	var r request
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, err
@@ -43,20 +43,20 @@ func (m *Mount) answer(body []byte, node int32) ([]byte, error) {
 	if r.Node != node {
 		return nil, fmt.Errorf("this is broker %d, not broker %d", node, r.Node)
 	}
-	outcome, err := m.Do(context.Background(), r.Step)
+	outcome, err := m.Do(context.Background(), r.ProofStep)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(outcome)
 }
 
-func remoteSide(peers *peer.Node, other *assignment.Incarnation) Side {
-	do := func(ctx context.Context, step Step) (Outcome, error) {
+func remoteSide(peers *peer.Node, other *assignment.Incarnation) ProofSide {
+	do := func(ctx context.Context, step ProofStep) (ProofOutcome, error) {
 		body, err := json.Marshal(request{step, other.NodeID})
 		if err != nil {
-			return Outcome{}, err
+			return ProofOutcome{}, err
 		}
-		var outcome Outcome
+		var outcome ProofOutcome
 		done := make(chan error, 1)
 		peers.Send(other.PeerAddress, peer.FenceProof, body, func(response []byte, err error) {
 			if err == nil {
@@ -68,8 +68,8 @@ func remoteSide(peers *peer.Node, other *assignment.Incarnation) Side {
 		case err := <-done:
 			return outcome, err
 		case <-ctx.Done():
-			return Outcome{}, ctx.Err()
+			return ProofOutcome{}, ctx.Err()
 		}
 	}
-	return Side{Name: fmt.Sprint("broker ", other.NodeID), Do: do}
+	return ProofSide{Name: fmt.Sprint("broker ", other.NodeID), Do: do}
 }

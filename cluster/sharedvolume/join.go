@@ -1,4 +1,4 @@
-package fenceproof
+package sharedvolume
 
 import (
 	"context"
@@ -20,7 +20,7 @@ const (
 
 // Joiner is a broker that has just entered itself into the assignment.
 type Joiner struct {
-	Mount *Mount
+	Mount *ProofMount
 	Peers *peer.Node
 	Log   assignment.Log
 	// Dir is its incarnation's directory below the volume's root.
@@ -33,7 +33,7 @@ type Joiner struct {
 	Failed func(error)
 }
 
-// Join makes one attempt with each earlier broker, and returns ErrStale if the volume fails one.
+// Join makes one attempt with each earlier broker, and returns ErrStaleFence if the volume fails one.
 // A broker that does not answer may be dead, with only this one left to declare it so. It is
 // therefore tried again in the background, until it leaves the cluster or lifetime ends.
 func (j Joiner) Join(ctx, lifetime context.Context) error {
@@ -45,7 +45,7 @@ func (j Joiner) Join(ctx, lifetime context.Context) error {
 	for range j.Earlier {
 		select {
 		case err := <-results:
-			if errors.Is(err, ErrStale) {
+			if errors.Is(err, ErrStaleFence) {
 				failure = err
 			}
 		case <-ctx.Done():
@@ -67,11 +67,11 @@ func (j Joiner) proveWith(ctx context.Context, other *assignment.Incarnation, fi
 	first <- err
 	backoff := clock.Backoff{First: firstRetry, Max: longestRetry}
 	warnings := obs.Limited{Every: time.Minute}
-	for err != nil && !errors.Is(err, ErrStale) && clock.Sleep(ctx, backoff.Next()) {
+	for err != nil && !errors.Is(err, ErrStaleFence) && clock.Sleep(ctx, backoff.Next()) {
 		warnings.Warn(j.Logger, "the fence is not proved with another broker yet; retrying",
 			"node", other.NodeID, "error", err)
 		err = j.attempt(ctx, other)
-		if errors.Is(err, ErrStale) && ctx.Err() == nil {
+		if errors.Is(err, ErrStaleFence) && ctx.Err() == nil {
 			j.Failed(err)
 		}
 	}
@@ -82,12 +82,12 @@ func (j Joiner) attempt(ctx context.Context, other *assignment.Incarnation) erro
 	if j.Mount.files.Local && other.Local { // they share a page cache
 		return nil
 	}
-	err := Prove(ctx, j.Dir, remoteSide(j.Peers, other), Side{Name: "this broker", Do: j.Mount.Do})
+	err := ProveFence(ctx, j.Dir, remoteSide(j.Peers, other), ProofSide{Name: "this broker", Do: j.Mount.Do})
 	switch {
 	case err == nil:
 		j.Logger.Info("the fence is proved with another broker",
 			"node", other.NodeID, "reopens", j.Mount.Reopens())
-	case peer.IsNotServed(err) && !errors.Is(err, ErrStale):
+	case peer.IsNotServed(err) && !errors.Is(err, ErrStaleFence):
 		j.Logger.Warn("a broker of an older release cannot prove the fence; it does when it is upgraded",
 			"node", other.NodeID)
 		return nil

@@ -1,4 +1,4 @@
-package fenceproof
+package sharedvolume
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ import (
 // No sequence of requests, one a line, changes a file that is not a probe.
 func FuzzPeerRequests(f *testing.F) {
 	var seed []byte
-	for _, action := range []Action{actionCreate, actionWrite, actionReopen, actionCheck, actionRemove} {
+	for _, action := range []ProofAction{actionCreate, actionWrite, actionReopen, actionCheck, actionRemove} {
 		seed = fmt.Appendf(seed, `{"action":%q,"file":"fence.probe-1","round":1}`+"\n", action)
 	}
 	f.Add(seed)
@@ -31,15 +31,15 @@ func FuzzPeerRequests(f *testing.F) {
 		for _, name := range kept {
 			testutil.Must(t, os.WriteFile(name, []byte("kept"), 0o600))
 		}
-		m := NewMount(uncached.At(vfs.OS, root), root, obs.Discard())
+		m := NewProofMount(uncached.At(vfs.OS, root), root, obs.Discard())
 		for line := range bytes.Lines(requests) {
-			var step Step
+			var step ProofStep
 			if json.Unmarshal(line, &step) == nil && strings.Count(step.File, "..") > 1 {
 				continue // even a bug must not lead out of the test's directory
 			}
 			response, err := m.answer(line, 0)
 			if err == nil {
-				testutil.Must(t, json.Unmarshal(response, new(Outcome)))
+				testutil.Must(t, json.Unmarshal(response, new(ProofOutcome)))
 			} else if bytes.Equal(requests, seed) {
 				t.Fatal(err)
 			}

@@ -1,4 +1,4 @@
-package membership
+package assignment
 
 import "time"
 
@@ -7,16 +7,16 @@ type ActivityKind string
 
 // The kinds of activity.
 const (
-	// Failover says that the broker, as the controller, has declared others dead.
-	Failover ActivityKind = "Failover"
-	// Takeover says that it has taken over partitions of dead brokers.
-	Takeover ActivityKind = "Takeover"
-	// Move says that it has moved partitions to other brokers.
-	Move ActivityKind = "Move"
+	// FailoverActivity says that the broker, as the controller, has declared others dead.
+	FailoverActivity ActivityKind = "Failover"
+	// TakeoverActivity says that it has taken over partitions of dead brokers.
+	TakeoverActivity ActivityKind = "Takeover"
+	// MoveActivity says that it has moved partitions to other brokers.
+	MoveActivity ActivityKind = "Move"
 )
 
-// Backup is a broker's view of the continuous backup. Only the broker that is Active knows more than the URL.
-type Backup struct {
+// BackupStatus is a broker's view of the continuous backup. Only the broker that is Active knows more than the URL.
+type BackupStatus struct {
 	URL     string    `json:"url"`
 	Active  bool      `json:"active,omitempty"`
 	LastCut time.Time `json:"lastCut,omitzero"`
