@@ -17,7 +17,6 @@ import (
 	"kaas/broker/purgatory"
 	"kaas/broker/sharefetch"
 	"kaas/codec"
-	"kaas/internal/base/order"
 	"kaas/internal/bufpool"
 	"kaas/internal/contain"
 	"kaas/internal/limits"
@@ -44,9 +43,9 @@ type connection struct {
 	inFrame      bool
 	deepProduces uint8 // see producesCounted
 	pipelining   pipelining
-	gate         order.Gate
+	gate         codec.OrderGate
 	// produces has the Produce requests that wait to be appended; see produce_queue.go.
-	produces order.Queue
+	produces codec.AppendQueue
 	// earlyAckAt is when its last Produce came that may end before its records are visible.
 	// Writer: the goroutine that appends for the connection.
 	earlyAckAt time.Time

@@ -3,7 +3,7 @@ package broker
 import "time"
 
 // Produce requests of one connection overlap (request_order.go), and must be appended in the order of
-// their arrival, whatever their topics. The connection's order.Queue sees to that.
+// their arrival, whatever their topics. The connection's codec.AppendQueue sees to that.
 //
 // While the queue is empty, the event loop appends. A request goes into the queue if an earlier one
 // is there, or if it has to wait for one of these:
@@ -73,7 +73,7 @@ func (o *produceOperation) deferWakes(wakes *deferredWakes) {
 	}
 }
 
-// Run implements order.Entry. It runs on the goroutine of the connection's queue.
+// Run implements codec.AppendEntry. It runs on the goroutine of the connection's queue.
 func (o *produceOperation) Run() {
 	defer o.broker.data.queuedProduces.Add(-1)
 	defer o.request.Guard().Recover(o.broker.Logger)

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
-	"kaas/internal/base/order"
 	"kaas/internal/limits"
 )
 
@@ -17,7 +16,7 @@ import (
 // may wait for a sync, so that rule would cost a sync for each Produce. Instead a request starts
 // when the earlier ones have taken effect. That is when they end, with these differences:
 //
-//   - Requests of one order.Class start without waiting for each other. Produce requests keep
+//   - Requests of one codec.OrderClass start without waiting for each other. Produce requests keep
 //     their order in the connection's queue; see produce_queue.go.
 //   - A Fetch or ShareFetch has taken effect when it parks.
 //   - Some effects follow the response: a change of a resource that this broker has not observed
@@ -28,14 +27,14 @@ import (
 // stay in the socket.
 
 // classOf says with which requests one may overlap.
-func classOf(key int16) order.Class {
+func classOf(key int16) codec.OrderClass {
 	switch kmsg.Key(key) {
 	case kmsg.Produce:
-		return order.Appends
+		return codec.OrderAppends
 	case kmsg.OffsetCommit, kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat:
-		return order.GroupEvents
+		return codec.OrderGroupEvents
 	}
-	return order.Alone
+	return codec.OrderAlone
 }
 
 // startInOrder starts a new request or lets it wait. It runs on the connection's event loop.
@@ -57,7 +56,7 @@ func (b *Broker) startInOrder(c *connection, r *codec.Request) {
 	// This request may wait long for the resource store or for other clients. A large frame behind
 	// it would keep memory from other connections, so none is read. Fetches are left out: they end
 	// or park soon.
-	if class == order.Alone && key != fetchKey && kmsg.Key(key) != kmsg.ShareFetch && !c.gate.Idle() {
+	if class == codec.OrderAlone && key != fetchKey && kmsg.Key(key) != kmsg.ShareFetch && !c.gate.Idle() {
 		c.conn.Hold()
 		c.gate.WhenIdle(c.conn.Unhold)
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/order"
 	"kaas/internal/bufpool"
 	"kaas/internal/contain"
 	"kaas/internal/limits"
@@ -70,7 +69,7 @@ type Request struct {
 	// Answers is set by dispatch. Nil: only the limit for one answer applies.
 	Answers *AnswerBudget
 	// Order holds back the connection's later requests. Dispatch sets it, and Finish ends it.
-	Order order.Ticket
+	Order OrderTicket
 	// Loop is the number of the event loop that has read the request. Dispatch sets it.
 	Loop int
 

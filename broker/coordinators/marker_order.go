@@ -4,19 +4,18 @@ import (
 	"sync"
 
 	"kaas/codec"
-	"kaas/internal/base/order"
 )
 
 // markersUnderWay has the transactions whose markers are being written. EndTxn is answered before
 // that, as in Kafka, but the next request of its connection must see the markers.
 type markersUnderWay struct {
-	byID sync.Map // transactional id to *order.Markers
+	byID sync.Map // transactional id to *codec.PendingMarkers
 }
 
 // begin notes an attempt to write the markers of a transaction.
 func (u *markersUnderWay) begin(transactionalID string) (end func()) {
 	written := make(chan struct{})
-	markers := &order.Markers{TransactionalID: transactionalID, Written: written}
+	markers := &codec.PendingMarkers{TransactionalID: transactionalID, Written: written}
 	u.byID.Store(transactionalID, markers)
 	return func() {
 		u.byID.CompareAndDelete(transactionalID, markers)
@@ -28,6 +27,6 @@ func (u *markersUnderWay) begin(transactionalID string) (end func()) {
 // before it answers r.
 func (u *markersUnderWay) attach(r *codec.Request, transactionalID string) {
 	if markers, found := u.byID.Load(transactionalID); found {
-		r.Order.SetMarkers(markers.(*order.Markers))
+		r.Order.SetMarkers(markers.(*codec.PendingMarkers))
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"kaas/broker/purgatory"
 	"kaas/broker/served"
 	"kaas/codec"
-	"kaas/internal/base/clientname"
 	"kaas/internal/base/millis"
 	"kaas/internal/share/sharepartition"
 	"kaas/internal/share/sharesession"
@@ -114,7 +113,7 @@ func (o *operation) readPartitions(m *kmsg.ShareFetchRequest) sharesession.Reque
 func (o *operation) readLimits(m *kmsg.ShareFetchRequest, copyBytes int) {
 	o.renews = m.IsRenewAck
 	o.wants = sharepartition.Fetch{
-		OnlyCopies:  o.request.Session.ClientSoftwareName == clientname.Commands,
+		OnlyCopies:  o.request.Session.ClientSoftwareName == codec.CommandsClientName,
 		Member:      o.key.Member,
 		MaxRecords:  m.MaxRecords,
 		BatchSize:   m.BatchSize,

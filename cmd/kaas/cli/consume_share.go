@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/clientname"
+	"kaas/codec"
 	"kaas/internal/clock"
 	"kaas/internal/service/coordretry"
 )
@@ -71,7 +71,7 @@ func (c *shareConsumer) start(ctx context.Context) error {
 	// name, and does not count such a delivery towards the limit. Apache Kafka counts it.
 	c.client, err = s.newClient(append(file.Options, kgo.ShareGroup(c.ShareGroup), kgo.ConsumeTopics(c.Topics...), kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.ShareMaxRecordsStrict(), kgo.ShareMaxRecords(int32(min(cmp.Or(c.Count, clientShareRecords), clientShareRecords))),
-		kgo.WithHooks(&c.fetches), kgo.SoftwareNameAndVersion(clientname.Commands, "1"),
+		kgo.WithHooks(&c.fetches), kgo.SoftwareNameAndVersion(codec.CommandsClientName, "1"),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
 				c.ackErr.CompareAndSwap(nil, &err)

@@ -49,7 +49,7 @@ type Produce struct {
 
 // Check reports options that cannot work.
 func (p Produce) Check() error {
-	switch _, known := codec(p.Compression); {
+	switch _, known := compressionCodec(p.Compression); {
 	case !slices.Contains([]string{"lines", "binary-lines", "json", "raw"}, p.Input):
 		return errors.New("--input must be lines, binary-lines, json or raw")
 	case !known:
@@ -64,7 +64,7 @@ func (p Produce) Check() error {
 	return nil
 }
 
-func codec(name string) (kgo.CompressionCodec, bool) {
+func compressionCodec(name string) (kgo.CompressionCodec, bool) {
 	c, ok := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(),
 		"snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}[name]
 	return c, ok
@@ -129,7 +129,7 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 		return err
 	}
 	p.maxBytes = min(max(p.maxBytes, 512), clientBatchBytes) // franz-go takes no less
-	compression, _ := codec(p.Compression)
+	compression, _ := compressionCodec(p.Compression)
 	options := []kgo.Opt{kgo.DefaultProduceTopic(p.Topic), kgo.ProducerBatchCompression(compression), kgo.ProducerBatchMaxBytes(p.maxBytes),
 		kgo.MaxBufferedBytes(int(p.maxBytes) + clientBufferBytes), kgo.StopProducerOnDataLossDetected()}
 	if p.Partition != nil {

@@ -25,7 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/auth/clientconfig"
-	"kaas/internal/base/clientname"
+	"kaas/codec"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
 )
@@ -152,7 +152,7 @@ func (s *Session) dial(ctx context.Context) (err error) {
 	o := s.Options
 	wait := min(o.Timeout, limits.ClientConnectTimeout)
 	s.clientOptions = append([]kgo.Opt{
-		kgo.SeedBrokers(s.seeds...), kgo.ClientID(clientname.Commands), kgo.WithHooks(s.connections), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(s.seeds...), kgo.ClientID(codec.CommandsClientName), kgo.WithHooks(s.connections), kgo.DisableClientMetrics(),
 		kgo.RequestTimeoutOverhead(min(max(o.Timeout, time.Second), 15*time.Minute)),
 		kgo.RetryTimeout(o.Timeout), kgo.MetadataMinAge(100 * time.Millisecond),
 		// A gateway accepts connections for a dead broker and closes them. A wrong protocol, which

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/clientname"
+	"kaas/codec"
 )
 
 // TopicDeletion says how topics are deleted.
@@ -139,7 +139,7 @@ func (s *Session) validateDeletion(ctx context.Context, names []string) (kadm.De
 func (s *Session) checkMeaningOfV7(ctx context.Context, id int32) error {
 	broker := s.client.Broker(int(id))
 	hello := kmsg.NewPtrApiVersionsRequest()
-	hello.ClientSoftwareName, hello.ClientSoftwareVersion = clientname.Commands, "1"
+	hello.ClientSoftwareName, hello.ClientSoftwareVersion = codec.CommandsClientName, "1"
 	versions, err := hello.RequestWith(ctx, broker)
 	if err != nil {
 		return err

@@ -1,17 +1,17 @@
-package order
+package codec
 
 import (
 	"sync"
 	"sync/atomic"
 )
 
-// Entry is a request in a Queue.
-type Entry interface {
+// AppendEntry is a request in a Queue.
+type AppendEntry interface {
 	// Run makes the request take effect. It may block, and must not panic.
 	Run()
 }
 
-// Queue keeps the order among the Appends of one connection, which the Gate lets overlap.
+// AppendQueue keeps the order among the Appends of one connection, which the Gate lets overlap.
 //
 // While the queue is empty, the event loop lets a request take effect at once. It pushes a request
 // that has to wait, and every request that finds the queue not empty. One goroutine, which lives
@@ -19,22 +19,22 @@ type Entry interface {
 //
 // An entry keeps its Ticket, so the Gate holds back the requests of other classes, and they never
 // enter the queue. The zero value is empty.
-type Queue struct {
+type AppendQueue struct {
 	// busy is set while the goroutine lives. It is written under mu.
 	busy atomic.Bool
 
 	mu sync.Mutex
 	// waiting are the entries behind the one that runs.
 	// +checklocks:mu
-	waiting []Entry
+	waiting []AppendEntry
 }
 
 // Empty reports whether every entry has returned. Only the event loop pushes, so for it the result
 // true holds until its next Push.
-func (q *Queue) Empty() bool { return !q.busy.Load() }
+func (q *AppendQueue) Empty() bool { return !q.busy.Load() }
 
 // Push runs an entry after all earlier ones. It does not block.
-func (q *Queue) Push(e Entry) {
+func (q *AppendQueue) Push(e AppendEntry) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.busy.Load() {
@@ -45,14 +45,14 @@ func (q *Queue) Push(e Entry) {
 	go q.run(e)
 }
 
-func (q *Queue) run(first Entry) {
+func (q *AppendQueue) run(first AppendEntry) {
 	for e := first; e != nil; e = q.next() {
 		e.Run()
 	}
 }
 
 // next takes the oldest entry. If there is none, it marks the queue as empty and returns nil.
-func (q *Queue) next() Entry {
+func (q *AppendQueue) next() AppendEntry {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.waiting) == 0 {

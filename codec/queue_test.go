@@ -1,4 +1,4 @@
-package order
+package codec
 
 import (
 	"runtime"
@@ -13,7 +13,7 @@ func (f entryFunc) Run() { f() }
 
 func TestQueueIsNotEmptyWhileAnEntryRuns(t *testing.T) {
 	t.Parallel()
-	var q Queue
+	var q AppendQueue
 	started, release := make(chan struct{}), make(chan struct{})
 	q.Push(entryFunc(func() {
 		close(started)
@@ -32,7 +32,7 @@ func TestQueueIsNotEmptyWhileAnEntryRuns(t *testing.T) {
 func TestQueueKeepsTheOrderWithDirectCalls(t *testing.T) {
 	t.Parallel()
 	const requests = 20_000
-	var q Queue
+	var q AppendQueue
 	done := 0
 	for i := range requests {
 		request := entryFunc(func() {
