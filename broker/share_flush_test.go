@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/console/records"
 	"kaas/coord/share"
-	"kaas/internal/service/coordretry"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
@@ -55,7 +55,7 @@ func TestFlushOutlastsAMoveOfTheShareCoordinator(t *testing.T) {
 
 	store.failures.Store(2) // the flush itself, and the client's timer
 	client.MarkAcks(kgo.AckAccept)
-	testutil.Must(t, coordretry.FlushAcks(ctx, client))
+	testutil.Must(t, records.FlushAcks(ctx, client))
 	if lag := describeShareOffsets(t, b.Broker, 0).Topics[0].Partitions[0].Lag; lag != 1 {
 		t.Errorf("the lag is %d, want only the record that was fetched ahead", lag)
 	}

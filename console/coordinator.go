@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/broker/lag"
-	"kaas/internal/service/coordretry"
+	"kaas/console/records"
 	"kaas/meta"
 )
 
@@ -26,7 +26,7 @@ const (
 func (c *Console) describeGroup(ctx context.Context, id string) (a answer, err error) {
 	for range 2 {
 		a.Members, err = c.Broker.Members(ctx, id)
-		if coordretry.Retriable(err) {
+		if records.IsCoordinatorError(err) {
 			return answer{NotCoordinator: true}, nil
 		}
 		groups := c.groups(ctx, &a)
@@ -59,7 +59,7 @@ func (c *Console) locateGroup(id string) (*reply, []reply, error) {
 // findGroup returns the reply of the group's coordinator, or nil if it has refused the page.
 func (c *Console) findGroup(p *page, id string, wait time.Duration) *reply {
 	var replies []reply
-	found, err := coordretry.Do(c.ctx, wait, func() (found *reply, err error) {
+	found, err := records.RetryCoordinator(c.ctx, wait, func() (found *reply, err error) {
 		found, replies, err = c.locateGroup(id)
 		return found, err
 	})
@@ -79,7 +79,7 @@ func (c *Console) findGroup(p *page, id string, wait time.Duration) *reply {
 func (c *Console) askCoordinator(first int32, q question, wait time.Duration) reply {
 	last := reply{answer: answer{Outcome: &outcome{Code: kerr.CoordinatorNotAvailable.Code}}}
 	node := c.node(first)
-	r, _ := coordretry.Do(c.ctx, wait, func() (reply, error) { // the reply has the error
+	r, _ := records.RetryCoordinator(c.ctx, wait, func() (reply, error) { // the reply has the error
 		if node == nil {
 			if found, _, err := c.locateGroup(q.Name); err == nil {
 				node = c.node(found.node)

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"net/http"
 
-	"kaas/internal/message/record"
+	"kaas/console/records"
 	"kaas/registry"
 	"kaas/registry/rest"
 	"kaas/registry/serde"
@@ -18,8 +18,8 @@ func registryAs(s *registry.Service, logger *slog.Logger, caller registry.Caller
 
 // decoderFor uses the built-in registry unless another is configured. All callers share its compiled
 // schemas, so the decoder also asks it whether this caller may read each of them.
-func (c *Console) decoderFor(caller Caller) (record.Decoder, error) {
-	decoder := record.Decoder{Registry: c.Registry, MaxBytes: c.memory.decodeBytes}
+func (c *Console) decoderFor(caller Caller) (records.Decoder, error) {
+	decoder := records.Decoder{Registry: c.Registry, MaxBytes: c.memory.decodeBytes}
 	if c.Registry != nil || c.Schemas == nil {
 		return decoder, nil
 	}

@@ -7,7 +7,6 @@ import (
 
 	"kaas/console/records"
 	"kaas/internal/limits"
-	"kaas/internal/message/record"
 	"kaas/registry/serde"
 )
 
@@ -99,7 +98,7 @@ func excerptOf(data []byte, maxBytes int) excerpt {
 	return excerpt{Data: bytes.Clone(data[:min(len(data), maxBytes)]), Size: len(data)}
 }
 
-func messageOf(r *record.Record, raw bool) message {
+func messageOf(r *records.Record, raw bool) message {
 	m := message{
 		Partition: r.Partition, Offset: r.Offset, LastOffset: r.Offset, TimestampMs: r.TimestampMs, MoreHeaders: max(len(r.Headers)-limits.ConsoleHeaders, 0),
 		Key: fieldExcerpt(&r.Key, raw, limits.ConsoleKeyBytes), Value: fieldExcerpt(&r.Value, raw, limits.ConsoleValueBytes),
@@ -110,7 +109,7 @@ func messageOf(r *record.Record, raw bool) message {
 	return m
 }
 
-func fieldExcerpt(f *record.Field, raw bool, maxBytes int) excerpt {
+func fieldExcerpt(f *records.Field, raw bool, maxBytes int) excerpt {
 	if raw {
 		return excerptOf(f.Raw, maxBytes)
 	}

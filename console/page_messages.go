@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"kaas/auth"
-	"kaas/internal/message/merge"
+	"kaas/console/records"
 	"kaas/meta"
 )
 
@@ -91,7 +91,7 @@ func (c *Console) gatherMessages(caller Caller, topic *meta.Topic, q messageQuer
 		all.Undecided += r.Scan.Undecided
 		all.UndecidedWhy, all.RegistryProblem = cmp.Or(all.UndecidedWhy, r.Scan.UndecidedWhy), cmp.Or(all.RegistryProblem, r.Scan.RegistryProblem)
 	})
-	var merger merge.Merger[message]
+	var merger records.Merger[message]
 	for _, node := range slices.Sorted(maps.Keys(pages)) {
 		source := merger.Add()
 		for _, m := range pages[node] {

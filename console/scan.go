@@ -10,8 +10,6 @@ import (
 	"kaas/console/records"
 	"kaas/internal/base/allowance"
 	"kaas/internal/contain"
-	"kaas/internal/message/merge"
-	"kaas/internal/message/record"
 )
 
 // Browsing messages in the console. A page has at most consoleRows messages.
@@ -45,7 +43,7 @@ type scan struct {
 	messageQuery
 	page messagePage
 
-	decoder record.Decoder
+	decoder records.Decoder
 	// decoding ends before ctx, so that a registry that hangs leaves time to show the records raw.
 	decoding context.Context
 	matcher  *records.Matcher // nil without a search
@@ -105,8 +103,8 @@ func (c *Console) readMessages(ctx context.Context, caller Caller, topic string,
 }
 
 func (s *scan) merge(readers []*partitionReader) {
-	var merger merge.Merger[message]
-	sources := make([]*merge.Source[message], len(readers))
+	var merger records.Merger[message]
+	sources := make([]*records.MergeSource[message], len(readers))
 	for i, r := range readers {
 		if sources[i] = merger.Add(); r.done() {
 			merger.Finish(sources[i])
@@ -170,7 +168,7 @@ func (s *scan) rest() {
 }
 
 // check decodes a record and reports whether it belongs on the page. A search cannot go on without the registry.
-func (s *scan) check(r *record.Record) (found bool, _ error) {
+func (s *scan) check(r *records.Record) (found bool, _ error) {
 	if unavailable := s.decoder.Decode(s.decoding, r); unavailable != nil {
 		if s.page.RegistryProblem = unavailable.Error(); s.matcher != nil {
 			return false, errors.New("its records cannot be searched without the schema registry")

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
+	"kaas/console/records"
 	"kaas/internal/base/logscan"
-	"kaas/internal/message/record"
 	"kaas/logstore"
 	"kaas/logstore/remotelog"
 )
@@ -270,22 +270,22 @@ func (r *partitionReader) addBatch(view batch.View) error {
 	s := r.scan
 	// A stream keeps a decompressor that producers may wait for, so it is only for batches that do
 	// not fit, and a search does not rest within it.
-	records, err := view.Records(s.batchBytes)
+	recs, err := view.Records(s.batchBytes)
 	s.streaming = err != nil
 	if s.streaming {
-		records = view.Stream(batch.Bounds{MaxBytes: consoleScanBytes, MaxRecordBytes: int32(s.batchBytes)})
+		recs = view.Stream(batch.Bounds{MaxBytes: consoleScanBytes, MaxRecordBytes: int32(s.batchBytes)})
 	}
-	defer records.Close()
-	var decoded record.Record
-	for !r.stopped && r.next < r.High && records.Next() {
-		in := records.Record()
+	defer recs.Close()
+	var decoded records.Record
+	for !r.stopped && r.next < r.High && recs.Next() {
+		in := recs.Record()
 		if in.Offset >= r.High {
 			return nil
 		} else if in.Offset < r.next {
 			continue
 		}
-		decoded = record.Record{Topic: s.topic, Partition: r.Partition, Offset: in.Offset, TimestampMs: in.TimestampMs,
-			Key: record.Field{Raw: in.Key}, Value: record.Field{Raw: in.Value}, Headers: in.Headers}
+		decoded = records.Record{Topic: s.topic, Partition: r.Partition, Offset: in.Offset, TimestampMs: in.TimestampMs,
+			Key: records.Field{Raw: in.Key}, Value: records.Field{Raw: in.Value}, Headers: in.Headers}
 		found, err := s.check(&decoded)
 		if err != nil {
 			return err
@@ -301,7 +301,7 @@ func (r *partitionReader) addBatch(view batch.View) error {
 		}
 		r.stopped = r.stopped || !s.Backward && s.records%consoleSearchRecords == 0 && s.spent()
 	}
-	if err := records.Err(); err != nil {
+	if err := recs.Err(); err != nil {
 		r.skip(view, false, err)
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/message/record"
+	"kaas/console/records"
 )
 
 // recordRun counts records from an offset on. A page puts back the messages that do not fit, and
@@ -14,7 +14,7 @@ import (
 type recordRun struct{ Offset, Count int64 }
 
 // noteUndecoded takes each record of a search. found says that it becomes a message.
-func (r *partitionReader) noteUndecoded(checked *record.Record, found bool) {
+func (r *partitionReader) noteUndecoded(checked *records.Record, found bool) {
 	r.inRun = r.inRun && !found
 	why := r.scan.decoder.Undecoded(checked)
 	if why == nil {

@@ -18,7 +18,6 @@ import (
 	"github.com/google/cel-go/interpreter"
 
 	"kaas/internal/limits"
-	"kaas/internal/message/record"
 )
 
 // filter is a CEL expression. It is also the activation, which parses only the variables that are used.
@@ -29,7 +28,7 @@ type filter struct {
 
 	// These belong to the current record.
 	ctx       context.Context
-	record    *record.Record
+	record    *Record
 	variables map[string]any
 	failure   error // of a document
 }
@@ -86,7 +85,7 @@ func (f *filter) matches(text, expression ref.Val) ref.Val {
 	return types.Bool(found)
 }
 
-func (f *filter) match(ctx context.Context, r *record.Record) (bool, error) {
+func (f *filter) match(ctx context.Context, r *Record) (bool, error) {
 	f.ctx, f.record, f.failure = ctx, r, nil
 	defer clear(f.variables)
 	result, _, err := f.program.ContextEval(ctx, f)
@@ -147,7 +146,7 @@ func isA[T any](value any) bool {
 	return ok
 }
 
-func (f *filter) treeOf(field *record.Field) any {
+func (f *filter) treeOf(field *Field) any {
 	if len(field.Raw) > f.maxBytes {
 		return types.NewErr("it has %d bytes, and a filter reads at most %d", len(field.Raw), f.maxBytes)
 	}

@@ -10,7 +10,6 @@ import (
 
 	"kaas/internal/boundedregex"
 	"kaas/internal/limits"
-	"kaas/internal/message/record"
 )
 
 // pattern is a regular expression. Package regexp reads some 100 MB/s, and bytes.Contains many GB/s, so
@@ -103,7 +102,7 @@ func literalOf(re *syntax.Regexp) literal {
 	return best
 }
 
-func (p *pattern) inRecord(ctx context.Context, r *record.Record) bool {
+func (p *pattern) inRecord(ctx context.Context, r *Record) bool {
 	if p.inAnySpelling(ctx, r.Value.Text()) || p.inAnySpelling(ctx, r.Key.Text()) {
 		return true
 	}

@@ -9,7 +9,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/limits"
-	"kaas/internal/message/record"
 )
 
 // Query finds the records that meet all of its conditions. An empty field is no condition.
@@ -73,7 +72,7 @@ func Compile(q Query, maxBytes int) (*Matcher, error) {
 
 // Match takes a decoded record. An error says why a condition has no answer for it, as for a missing
 // field or when ctx has ended; the record is then not found.
-func (m *Matcher) Match(ctx context.Context, r *record.Record) (bool, error) {
+func (m *Matcher) Match(ctx context.Context, r *Record) (bool, error) {
 	if m.query.Key != "" && !m.key.equals(r.Key.Text(), r.Key.Decoded != nil) {
 		return false, nil
 	}
@@ -91,7 +90,7 @@ func (m *Matcher) Match(ctx context.Context, r *record.Record) (bool, error) {
 	return true, nil
 }
 
-func (m *Matcher) hasHeader(r *record.Record) bool {
+func (m *Matcher) hasHeader(r *Record) bool {
 	name, _, hasValue := strings.Cut(m.query.Header, "=")
 	return slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
 		return string(h.Key) == name && (!hasValue || m.headerValue.equals(h.Value, false))

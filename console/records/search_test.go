@@ -8,15 +8,14 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/message/record"
 	"kaas/internal/testkit/testutil"
 )
 
 func TestQueries(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	r := &record.Record{Topic: "orders", Offset: 9, TimestampMs: 1000, Key: record.Field{Raw: []byte("42")},
-		Value:   record.Field{Raw: []byte(`{"id":9007199254740993,"amount":10.5,"city":"Zürich","tags":["a.b"]}`)},
+	r := &Record{Topic: "orders", Offset: 9, TimestampMs: 1000, Key: Field{Raw: []byte("42")},
+		Value:   Field{Raw: []byte(`{"id":9007199254740993,"amount":10.5,"city":"Zürich","tags":["a.b"]}`)},
 		Headers: []batch.Header{{Key: []byte("source"), Value: []byte("shop")}}}
 	for q, want := range map[Query]string{
 		{Text: "a.b"}: "found", {Text: "Z.rich"}: "", {Text: "ZÜRICH", IgnoreCase: true}: "found", {Text: "shop"}: "found",
@@ -70,7 +69,7 @@ func TestLongMatchCanBeCanceled(t *testing.T) {
 	cancel()
 	m, err := Compile(Query{Regexp: `[a-c]{900}\d`}, 0)
 	testutil.Must(t, err)
-	if _, err := m.Match(ctx, &record.Record{Value: record.Field{Raw: []byte(strings.Repeat("a", 16<<20))}}); err == nil {
+	if _, err := m.Match(ctx, &Record{Value: Field{Raw: []byte(strings.Repeat("a", 16<<20))}}); err == nil {
 		t.Error("the match has run to its end")
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/message/record"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -37,8 +36,8 @@ func TestSpellings(t *testing.T) {
 				{Filter: `has(value.i) && !has(value.x) && value.?x.orValue(1) == 1 && value.filter(k, k < "j").size() == 2`}},
 			[]Query{{Filter: `value.i - value.d > 5`}}},
 	} {
-		field := record.Field{Raw: []byte(c.data)}
-		r := &record.Record{Key: field, Value: field, Headers: []batch.Header{{Key: []byte("h"), Value: field.Raw}}}
+		field := Field{Raw: []byte(c.data)}
+		r := &Record{Key: field, Value: field, Headers: []batch.Header{{Key: []byte("h"), Value: field.Raw}}}
 		for want, queries := range map[bool][]Query{true: c.found, false: c.missed} {
 			for _, q := range queries {
 				m, err := Compile(q, 1<<20)
@@ -59,7 +58,7 @@ func TestFilterMemory(t *testing.T) {
 		testutil.Must(t, err)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		found, err := m.Match(t.Context(), &record.Record{Value: record.Field{Raw: text}})
+		found, err := m.Match(t.Context(), &Record{Value: Field{Raw: text}})
 		runtime.ReadMemStats(&after)
 		if allocated := after.TotalAlloc - before.TotalAlloc; !found || allocated > 3<<20 {
 			t.Errorf("1 MiB of %s: found %v, %v, with %d bytes", element, found, err, allocated)
@@ -68,7 +67,7 @@ func TestFilterMemory(t *testing.T) {
 	m, err := Compile(Query{Filter: "value == value"}, 1<<20)
 	testutil.Must(t, err)
 	text := []byte("[" + strings.Repeat("[],", 200_000) + "7]")
-	if _, err := m.Match(t.Context(), &record.Record{Value: record.Field{Raw: text}}); !errors.Is(err, errFilterMemory) {
+	if _, err := m.Match(t.Context(), &Record{Value: Field{Raw: text}}); !errors.Is(err, errFilterMemory) {
 		t.Errorf("beyond the budget: %v", err)
 	}
 }

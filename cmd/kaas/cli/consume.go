@@ -20,7 +20,6 @@ import (
 	"kaas/console/records"
 	"kaas/internal/boundedregex"
 	"kaas/internal/limits"
-	"kaas/internal/message/record"
 )
 
 // clientCommitInterval is how often consume commits offsets and checks an idle topic.
@@ -51,7 +50,7 @@ type Consume struct {
 	Unordered bool // records are printed as they arrive
 
 	// Format, if set, appends the text of a record to line. It replaces Print and Separator.
-	Format func(line []byte, r *record.Record, logAppendTime bool) []byte
+	Format func(line []byte, r *records.Record, logAppendTime bool) []byte
 	// IdleTimeout, if not 0, ends the command without an error when no record arrives for so long.
 	IdleTimeout time.Duration
 

@@ -7,14 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/console/records"
 	"kaas/internal/limits"
-	"kaas/internal/message/merge"
 )
 
 // timeOrder merges by time the records that the partitions had at the start. Later ones hold back nothing.
 // Its methods accept a nil receiver or queue.
 type timeOrder struct {
-	merger    merge.Merger[*message]
+	merger    records.Merger[*message]
 	queues    map[topicPartition]*partitionQueue
 	heldBytes int
 	// gaveUp is set once the records have outgrown the memory.
@@ -22,7 +22,7 @@ type timeOrder struct {
 }
 
 type partitionQueue struct {
-	*merge.Source[*message]
+	*records.MergeSource[*message]
 	heldBytes int
 	// fresh counts the last records, which still share the memory of a whole fetch response.
 	fresh            int
@@ -32,7 +32,7 @@ type partitionQueue struct {
 func newTimeOrder(partitions places) *timeOrder {
 	o := &timeOrder{queues: map[topicPartition]*partitionQueue{}}
 	for _, at := range slices.SortedFunc(maps.Keys(partitions), topicPartition.compare) {
-		o.queues[at] = &partitionQueue{Source: o.merger.Add()}
+		o.queues[at] = &partitionQueue{MergeSource: o.merger.Add()}
 	}
 	return o
 }
@@ -49,7 +49,7 @@ func (o *timeOrder) queueOf(at topicPartition) *partitionQueue {
 		return nil
 	}
 	if o.queues[at] == nil { // it had nothing at the start
-		o.queues[at] = &partitionQueue{Source: o.merger.Add()}
+		o.queues[at] = &partitionQueue{MergeSource: o.merger.Add()}
 		o.finish(at)
 	}
 	return o.queues[at]
@@ -58,20 +58,20 @@ func (o *timeOrder) queueOf(at topicPartition) *partitionQueue {
 func (o *timeOrder) push(q *partitionQueue, found *message) {
 	kept := *found
 	kept.Headers = slices.Clone(kept.Headers)
-	o.merger.Push(q.Source, kept.TimestampMs, &kept)
+	o.merger.Push(q.MergeSource, kept.TimestampMs, &kept)
 	q.fresh, q.heldBytes, o.heldBytes = q.fresh+1, q.heldBytes+kept.sizeBytes(), o.heldBytes+kept.sizeBytes()
 }
 
 func (o *timeOrder) advance(q *partitionQueue, last *kgo.Record) {
 	if q != nil {
-		o.merger.Advance(q.Source, last.Timestamp.UnixMilli())
+		o.merger.Advance(q.MergeSource, last.Timestamp.UnixMilli())
 	}
 }
 
 func (o *timeOrder) finish(at topicPartition) {
 	if o != nil && o.queues[at] != nil {
 		o.queues[at].finished = true
-		o.merger.Finish(o.queues[at].Source)
+		o.merger.Finish(o.queues[at].MergeSource)
 	}
 }
 

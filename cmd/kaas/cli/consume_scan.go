@@ -8,22 +8,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/codec/batch"
+	"kaas/console/records"
 	"kaas/internal/limits"
-	"kaas/internal/message/record"
 )
 
 // message is a record to print.
 type message struct {
-	record.Record
+	records.Record
 	deliveryCount int32
 	logAppendTime bool
 }
 
 // read reuses the message's list of headers.
 func (m *message) read(r *kgo.Record) {
-	m.Record = record.Record{
+	m.Record = records.Record{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.Timestamp.UnixMilli(),
-		Key: record.Field{Raw: r.Key}, Value: record.Field{Raw: r.Value}, Headers: m.Headers[:0],
+		Key: records.Field{Raw: r.Key}, Value: records.Field{Raw: r.Value}, Headers: m.Headers[:0],
 	}
 	m.logAppendTime = r.Attrs.TimestampType() == 1
 	for _, h := range r.Headers {
@@ -35,7 +35,7 @@ func (m *message) place() string { return place(m.Topic, m.Partition, m.Offset) 
 
 // scanner decodes and searches records, and counts them.
 type scanner struct {
-	decoder record.Decoder
+	decoder records.Decoder
 	current message
 	// askedBrokers is set once the brokers have been asked for a registry of their own.
 	askedBrokers bool

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
+	"kaas/console/records"
 	"kaas/internal/clock"
-	"kaas/internal/service/coordretry"
 )
 
 // clientShareRecords is how many records kaas consume acquires at once in a share group, as Java's consumer does.
@@ -205,13 +205,13 @@ func (c *shareConsumer) accept(ctx context.Context, records []*kgo.Record) error
 }
 
 // acknowledge waits for the broker's answer, also after ctx has ended.
-func (c *shareConsumer) acknowledge(ctx context.Context, status kgo.AckStatus, records []*kgo.Record) (refusal, err error) {
-	if len(records) > 0 { // none would mean all
-		c.client.MarkAcks(status, records...)
+func (c *shareConsumer) acknowledge(ctx context.Context, status kgo.AckStatus, recs []*kgo.Record) (refusal, err error) {
+	if len(recs) > 0 { // none would mean all
+		c.client.MarkAcks(status, recs...)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.session.Timeout)
 	defer cancel()
-	err = coordretry.FlushAcks(ctx, c.client)
+	err = records.FlushAcks(ctx, c.client)
 	if refused := c.ackErr.Swap(nil); refused != nil {
 		refusal = failure("acknowledgement of group", c.ShareGroup, *refused, "")
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/message/record"
+	"kaas/console/records"
 )
 
 // tieredBroker has the offsets 0 to 4 of topic t, and answers a fetch with code and no records.
@@ -218,7 +218,7 @@ func TestMergingConsumerKeepsItsErrors(t *testing.T) {
 		_, err := new(tieredBroker).run(t, func(ctx context.Context, s *Session) error {
 			both := places{{"t", 0}: 0, {"t", 1}: 0}
 			c := &consumer{Consume: Consume{Count: 1}, session: s, client: s.client, out: bufio.NewWriter(failingWriter{writeErr}), order: newTimeOrder(both), shown: s.newProgress(nil)}
-			c.order.push(c.order.queueOf(topicPartition{"t", 0}), &message{Record: record.Record{Topic: "t", TimestampMs: 1}})
+			c.order.push(c.order.queueOf(topicPartition{"t", 0}), &message{Record: records.Record{Topic: "t", TimestampMs: 1}})
 			ctx, cancel := context.WithCancel(ctx)
 			cancel()
 			if err := c.run(ctx); c.printed != 1 || !errors.Is(err, context.Canceled) || writeErr != nil && !errors.Is(err, full) {

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/console/records"
 	"kaas/internal/base/streamstask"
-	"kaas/internal/service/coordretry"
 )
 
 // Each type of group has its own describe request, which answers GROUP_ID_NOT_FOUND for the other types.
@@ -24,7 +24,7 @@ const shareType = "share"
 
 // group describes a group of any type.
 func (s *Session) group(ctx context.Context, name string) (groupDescription, error) {
-	return coordretry.Do(ctx, s.Timeout, func() (groupDescription, error) { return s.groupOnce(ctx, name) })
+	return records.RetryCoordinator(ctx, s.Timeout, func() (groupDescription, error) { return s.groupOnce(ctx, name) })
 }
 
 func (s *Session) groupOnce(ctx context.Context, name string) (groupDescription, error) {
@@ -138,7 +138,7 @@ func (s *Session) positions(ctx context.Context, g groupSummary) (at, lag map[st
 		at, err = s.committed(ctx, g.Name)
 		return at, nil, err
 	}
-	described, err := coordretry.Do(ctx, s.Timeout, func() (kadm.DescribedShareGroupsOffsets, error) {
+	described, err := records.RetryCoordinator(ctx, s.Timeout, func() (kadm.DescribedShareGroupsOffsets, error) {
 		return s.admin.DescribeShareGroupOffsets(ctx, g.Name)
 	})
 	share, found := described[g.Name]
@@ -162,9 +162,9 @@ func (s *Session) positions(ctx context.Context, g groupSummary) (at, lag map[st
 
 // setPositions is the counterpart of positions.
 func (s *Session) setPositions(ctx context.Context, g groupSummary, to kadm.Offsets) error {
-	_, err := coordretry.Do(ctx, s.Timeout, func() (struct{}, error) {
+	_, err := records.RetryCoordinator(ctx, s.Timeout, func() (struct{}, error) {
 		err := s.setPositionsOnce(ctx, g, to)
-		if g.Type == shareType && coordretry.Retriable(err) {
+		if g.Type == shareType && records.IsCoordinatorError(err) {
 			// franz-go keeps the old coordinator after AlterShareGroupOffsets, and forgets it after this request.
 			_, _ = s.shareGroup(ctx, g.Name)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/service/coordretry"
+	"kaas/console/records"
 )
 
 // clientDetailsTimeout is how long a list waits for the sizes of its topics or the lag of its groups.
@@ -80,7 +80,7 @@ func (s *Session) ListGroups(ctx context.Context) error {
 
 // committed returns a group's offsets by topic.
 func (s *Session) committed(ctx context.Context, group string) (map[string]offsets, error) {
-	return coordretry.Do(ctx, s.Timeout, func() (map[string]offsets, error) {
+	return records.RetryCoordinator(ctx, s.Timeout, func() (map[string]offsets, error) {
 		fetched, err := s.admin.FetchOffsets(ctx, group)
 		return committedIn(group, fetched, err)
 	})
@@ -195,13 +195,13 @@ func (s *Session) DescribeGroups(ctx context.Context, names []string, timeLag bo
 // DeleteGroups deletes groups without members, with their offsets.
 func (s *Session) DeleteGroups(ctx context.Context, names []string) error {
 	responses, pending := kadm.DeleteGroupResponses{}, slices.Clone(distinct(names))
-	_, err := coordretry.Do(ctx, s.Timeout, func() (struct{}, error) {
+	_, err := records.RetryCoordinator(ctx, s.Timeout, func() (struct{}, error) {
 		deleted, err := s.admin.DeleteGroups(ctx, pending...)
 		maps.Copy(responses, deleted)
 		// A second deletion would report GROUP_ID_NOT_FOUND.
 		pending = slices.DeleteFunc(pending, func(name string) bool {
 			r, found := deleted[name]
-			return found && !coordretry.Retriable(r.Err)
+			return found && !records.IsCoordinatorError(r.Err)
 		})
 		for _, name := range pending {
 			err = cmp.Or(err, deleted[name].Err)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/console/records"
 	"kaas/internal/jsontree"
 	"kaas/internal/limits"
-	"kaas/internal/message/record"
 )
 
 // A line of consume -o json has a decoded key or value twice: as bytes and as JSON. Either may have
@@ -24,7 +24,7 @@ type decodedPart struct {
 	typed json.RawMessage
 	// isNull is set if the line gives null for the bytes, rather than leaving them out.
 	isNull bool
-	stored *record.Field
+	stored *records.Field
 	data   *[]byte
 }
 
@@ -53,7 +53,7 @@ func (p *producer) readJSONLine(ctx context.Context, line []byte) (*kgo.Record, 
 		return nil, err
 	}
 	// An unavailable registry is also the Problem of each field.
-	_ = record.Decoder{Registry: registry, MaxBytes: limits.ClientDecodeBytes}.Decode(ctx, &m.Record)
+	_ = records.Decoder{Registry: registry, MaxBytes: limits.ClientDecodeBytes}.Decode(ctx, &m.Record)
 	for _, part := range [...]decodedPart{
 		{&p.encodeKey, "decodedKey", j.DecodedKey, j.Key != nil && r.Key == nil, &m.Key, &r.Key},
 		{&p.encodeValue, "decodedValue", j.DecodedValue, j.Value != nil && r.Value == nil, &m.Value, &r.Value},

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/message/record"
+	"kaas/console/records"
 	"kaas/meta"
 )
 
@@ -40,7 +40,7 @@ type jsonSchema struct {
 	Format string `json:"format"`
 }
 
-func decodedJSON(f *record.Field) (json.RawMessage, *jsonSchema) {
+func decodedJSON(f *records.Field) (json.RawMessage, *jsonSchema) {
 	switch d := f.Decoded; {
 	case d == nil:
 		return nil, nil

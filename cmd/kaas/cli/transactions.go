@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/console/records"
 	"kaas/internal/base/millis"
-	"kaas/internal/service/coordretry"
 )
 
 // TransactionStates are the states that a coordinator reports.
@@ -70,7 +70,7 @@ func (s *Session) listTransactions(ctx context.Context, producers []int64, state
 }
 
 func (s *Session) transaction(ctx context.Context, id string) (transactionDescription, error) {
-	described, err := coordretry.Do(ctx, s.Timeout, func() (kadm.DescribedTransactions, error) {
+	described, err := records.RetryCoordinator(ctx, s.Timeout, func() (kadm.DescribedTransactions, error) {
 		return s.admin.DescribeTransactions(ctx, id)
 	})
 	x, found := described[id]

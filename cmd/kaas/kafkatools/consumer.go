@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"kaas/cmd/kaas/cli"
+	"kaas/console/records"
 	"kaas/internal/base/millis"
-	"kaas/internal/message/record"
 )
 
 var consumerSyntax = syntax{
@@ -53,7 +53,7 @@ func runConsumer(ctx context.Context, c *call) error {
 		return err
 	}
 	processed := 0
-	options.Format = func(line []byte, r *record.Record, logAppendTime bool) []byte {
+	options.Format = func(line []byte, r *records.Record, logAppendTime bool) []byte {
 		processed++
 		return append(line, formatRecord(formatter, r, logAppendTime)...)
 	}
@@ -118,7 +118,7 @@ func (c *call) consumeOptions() (cli.Consume, error) {
 	return options, err
 }
 
-func formatRecord(p properties, r *record.Record, logAppendTime bool) string {
+func formatRecord(p properties, r *records.Record, logAppendTime bool) string {
 	text := func(data []byte) string {
 		if data == nil {
 			return p["null.literal"]

@@ -1,4 +1,4 @@
-package coordretry
+package records
 
 import (
 	"context"

@@ -1,17 +1,18 @@
-// Package merge orders the items of several sources by a key, such as the records of partitions by time.
-// Each source keeps its own order, even where its keys fall.
-package merge
+package records
 
 import (
 	"container/heap"
 	"math"
 )
 
+// MERGED merge orders the items of several sources by a key, such as the records of partitions by time.
+// Each source keeps its own order, even where its keys fall.
+
 // Merger returns an item once no source can have an earlier one. The zero value is ready.
 type Merger[T any] struct{ sources sources[T] }
 
-// Source is a queue of items, and how far its reader has looked beyond them.
-type Source[T any] struct {
+// MergeSource is a queue of items, and how far its reader has looked beyond them.
+type MergeSource[T any] struct {
 	// ID counts the sources in the order of Add. It decides between equal keys.
 	ID       int
 	items    []item[T]
@@ -26,27 +27,27 @@ type item[T any] struct {
 }
 
 // Add returns a new source, which holds back all others until it is read.
-func (m *Merger[T]) Add() *Source[T] {
-	s := &Source[T]{ID: len(m.sources), frontier: math.MinInt64}
+func (m *Merger[T]) Add() *MergeSource[T] {
+	s := &MergeSource[T]{ID: len(m.sources), frontier: math.MinInt64}
 	heap.Push(&m.sources, s)
 	return s
 }
 
 // Push appends an item to a source.
-func (m *Merger[T]) Push(s *Source[T], key int64, value T) {
+func (m *Merger[T]) Push(s *MergeSource[T], key int64, value T) {
 	if s.items, s.frontier = append(s.items, item[T]{key, value}), key; len(s.items) == 1 {
 		heap.Fix(&m.sources, s.position)
 	}
 }
 
 // Advance notes that the source's reader has got to this key.
-func (m *Merger[T]) Advance(s *Source[T], frontier int64) {
+func (m *Merger[T]) Advance(s *MergeSource[T], frontier int64) {
 	s.frontier = frontier
 	heap.Fix(&m.sources, s.position)
 }
 
 // Finish stops waiting for a source. It may still get items.
-func (m *Merger[T]) Finish(s *Source[T]) {
+func (m *Merger[T]) Finish(s *MergeSource[T]) {
 	s.finished = true
 	heap.Fix(&m.sources, s.position)
 }
@@ -64,7 +65,7 @@ func (m *Merger[T]) Next() (value T, ok bool) {
 }
 
 // Waiting returns the source that holds back the next item, or nil.
-func (m *Merger[T]) Waiting() *Source[T] {
+func (m *Merger[T]) Waiting() *MergeSource[T] {
 	if len(m.sources) == 0 || len(m.sources[0].items) > 0 || m.sources[0].finished {
 		return nil
 	}
@@ -72,12 +73,12 @@ func (m *Merger[T]) Waiting() *Source[T] {
 }
 
 // Len is the number of queued items.
-func (s *Source[T]) Len() int { return len(s.items) }
+func (s *MergeSource[T]) Len() int { return len(s.items) }
 
 // At returns a queued item, counted from the first.
-func (s *Source[T]) At(i int) *T { return &s.items[i].value }
+func (s *MergeSource[T]) At(i int) *T { return &s.items[i].value }
 
-func (s *Source[T]) key() int64 {
+func (s *MergeSource[T]) key() int64 {
 	switch {
 	case len(s.items) > 0:
 		return s.items[0].key
@@ -88,7 +89,7 @@ func (s *Source[T]) key() int64 {
 }
 
 // sources implements heap.Interface.
-type sources[T any] []*Source[T]
+type sources[T any] []*MergeSource[T]
 
 func (h sources[T]) Len() int { return len(h) }
 
@@ -112,7 +113,7 @@ func (h sources[T]) Swap(i, j int) {
 }
 
 func (h *sources[T]) Push(added any) {
-	s := added.(*Source[T])
+	s := added.(*MergeSource[T])
 	s.position, *h = len(*h), append(*h, s)
 }
 

@@ -1,4 +1,4 @@
-package record
+package records
 
 import (
 	"encoding/base64"

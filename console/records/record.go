@@ -1,6 +1,4 @@
-// Package record is a record as it is shown and searched: its bytes, and the
-// JSON that a schema or the format of an internal topic makes of them.
-package record
+package records
 
 import (
 	"cmp"
@@ -11,6 +9,9 @@ import (
 	"kaas/codec/batch"
 	"kaas/registry/serde"
 )
+
+// MERGED record is a record as it is shown and searched: its bytes, and the
+// JSON that a schema or the format of an internal topic makes of them.
 
 // Record shares its bytes with whoever has read it.
 type Record struct {

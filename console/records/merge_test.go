@@ -1,4 +1,4 @@
-package merge
+package records
 
 import (
 	"math/rand/v2"
