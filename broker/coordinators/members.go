@@ -8,7 +8,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group"
-	"kaas/internal/base/streamstask"
+	"kaas/coord/group/assignor"
 )
 
 // Member is a member of a group of any type.
@@ -88,7 +88,7 @@ func shareMembers(g *kmsg.ShareGroupDescribeResponseGroup) (members []Member, co
 
 func streamsMembers(g *kmsg.StreamsGroupDescribeResponseGroup) (members []Member, code int16) {
 	for _, m := range g.Members {
-		members = append(members, Member{m.MemberID, m.ClientID, m.ClientHost, m.InstanceID, streamstask.Partitions(g.Topology, m.Assignment.ActiveTasks)})
+		members = append(members, Member{m.MemberID, m.ClientID, m.ClientHost, m.InstanceID, assignor.TaskPartitions(g.Topology, m.Assignment.ActiveTasks)})
 	}
 	return members, g.ErrorCode
 }

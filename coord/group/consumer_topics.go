@@ -7,7 +7,6 @@ import (
 	"kaas/coord"
 	"kaas/coord/group/assignor"
 	"kaas/coord/group/consumerlog"
-	"kaas/group/topicregex"
 	"kaas/internal/limits"
 	"kaas/meta"
 )
@@ -26,7 +25,7 @@ type seenTopics struct {
 	// refused is set while the topics of an expression wait for memory.
 	refused bool
 	// searches that take more than a turn, the one that is under way first.
-	searches []*topicregex.Search
+	searches []*TopicSearch
 	search   coord.Timer
 }
 

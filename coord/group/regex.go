@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/group/topicregex"
 	"kaas/meta"
 )
 
@@ -41,14 +40,14 @@ func (m *Machine) admitRegex(c *consumerGroup, regex string, topics []string) bo
 
 // find searches; false: it takes more than the steps left in this turn, and the answer comes later.
 func (m *Machine) find(t *coord.Turn, c *consumerGroup, regex string, image *meta.Image, allowed TopicFilter, stepsLeft *int) (topics []string, ok bool) {
-	if slices.ContainsFunc(c.seen.searches, func(s *topicregex.Search) bool { return s.Regex == regex && s.Image == image }) {
+	if slices.ContainsFunc(c.seen.searches, func(s *TopicSearch) bool { return s.Regex == regex && s.Image == image }) {
 		return nil, false
 	}
-	s := topicregex.NewSearch(regex, image, allowed)
+	s := NewTopicSearch(regex, image, allowed)
 	if s.StepWithin(stepsLeft) {
 		return s.Topics, true
 	}
-	c.seen.searches = append(slices.DeleteFunc(c.seen.searches, func(old *topicregex.Search) bool { return old.Regex == regex }), s)
+	c.seen.searches = append(slices.DeleteFunc(c.seen.searches, func(old *TopicSearch) bool { return old.Regex == regex }), s)
 	if c.seen.search.Fire == nil {
 		c.seen.search.Fire = func(t *coord.Turn) { m.goOn(t, c) }
 	}

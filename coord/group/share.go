@@ -6,7 +6,6 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/shareassignor"
 	"kaas/coord/group/sharelog"
 	"kaas/coord/share"
 	"kaas/meta"
@@ -142,7 +141,7 @@ func (m *Machine) DescribeShareGroup(t *coord.Turn, id string, done func(*kmsg.S
 		done(r)
 		return
 	}
-	r.GroupState, r.GroupEpoch, r.AssignmentEpoch, r.Assignor = s.summary().state, s.epoch, s.assignmentEpoch, shareassignor.Name
+	r.GroupState, r.GroupEpoch, r.AssignmentEpoch, r.Assignor = s.summary().state, s.epoch, s.assignmentEpoch, assignor.NameSimple
 	image := m.image()
 	for _, memberID := range s.memberIDs() {
 		mem := s.members[memberID]

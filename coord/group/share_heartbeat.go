@@ -8,7 +8,6 @@ import (
 	"kaas/coord"
 	"kaas/coord/group/assignor"
 	"kaas/coord/group/consumerlog"
-	"kaas/coord/group/shareassignor"
 	"kaas/coord/group/sharelog"
 	"kaas/meta"
 
@@ -230,7 +229,7 @@ func (m *Machine) assignShare(t *coord.Turn, s *shareGroup, image *meta.Image) *
 		size += len(s.members[id].Topics)
 	}
 	var targets []assignor.Partitions
-	compute := func() { targets = shareassignor.Assign(members, assignable) }
+	compute := func() { targets = assignor.Simple(members, assignable) }
 	adopt := func(t *coord.Turn) *refusal {
 		var records []coord.Record
 		var growthBytes int64

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"kaas/coord"
+	"kaas/coord/group/assignor"
 	"kaas/coord/group/streamslog"
-	"kaas/coord/group/taskassignor"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -17,7 +17,7 @@ const streamsAssignor = "sticky"
 type streamsAssignment struct {
 	epoch         int32
 	standbys      int
-	subtopologies []taskassignor.Subtopology
+	subtopologies []assignor.Subtopology
 	members       []assignee
 	targets       []streamslog.Tasks // in the order of members
 }
@@ -57,7 +57,7 @@ func (s *streamsGroup) assignIfDue(m *Machine, t *coord.Turn, config *StreamsCon
 	growthBytes := -s.targetBytes
 	if s.topology.ready() {
 		for _, sub := range s.topology.configured.Subtopologies {
-			a.subtopologies = append(a.subtopologies, taskassignor.Subtopology{ID: sub.ID, Tasks: sub.Tasks, Stateful: len(sub.Changelogs) > 0})
+			a.subtopologies = append(a.subtopologies, assignor.Subtopology{ID: sub.ID, Tasks: sub.Tasks, Stateful: len(sub.Changelogs) > 0})
 			size += int(sub.Tasks) * (1 + a.standbys)
 			growthBytes += int64(sub.Tasks) * taskBytes
 		}
@@ -84,10 +84,10 @@ func (s *streamsGroup) assignIfDue(m *Machine, t *coord.Turn, config *StreamsCon
 }
 
 func (a *streamsAssignment) compute() {
-	members := make([]taskassignor.Member, len(a.members))
+	members := make([]assignor.TaskMember, len(a.members))
 	for i := range a.members {
 		mem := &a.members[i]
-		members[i] = taskassignor.Member{
+		members[i] = assignor.TaskMember{
 			ID: mem.id, Process: mem.process, Offsets: map[string]map[int32]int64{},
 			Active: assignorTasks(mem.assigned, streamslog.Active), Standby: assignorTasks(mem.assigned, streamslog.Standby),
 		}
@@ -98,9 +98,9 @@ func (a *streamsAssignment) compute() {
 			members[i].Offsets[o.SubtopologyID][o.Partition] = o.Offset
 		}
 	}
-	for _, result := range taskassignor.Sticky(members, a.subtopologies, a.standbys) {
+	for _, result := range assignor.Sticky(members, a.subtopologies, a.standbys) {
 		var target streamslog.Tasks
-		for i, tasks := range []taskassignor.Tasks{result.Active, result.Standby} {
+		for i, tasks := range []assignor.Tasks{result.Active, result.Standby} {
 			for subtopology, partitions := range tasks {
 				for _, p := range partitions {
 					target = append(target, streamslog.Task{TaskID: streamslog.TaskID{Subtopology: subtopology, Partition: p}, Role: streamslog.Roles[i]})
@@ -111,8 +111,8 @@ func (a *streamsAssignment) compute() {
 	}
 }
 
-func assignorTasks(tasks streamslog.Tasks, role streamslog.Role) taskassignor.Tasks {
-	bySubtopology := taskassignor.Tasks{}
+func assignorTasks(tasks streamslog.Tasks, role streamslog.Role) assignor.Tasks {
+	bySubtopology := assignor.Tasks{}
 	for _, ids := range tasks.List(role) {
 		bySubtopology[ids.SubtopologyID] = ids.Partitions
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/console/records"
-	"kaas/internal/base/streamstask"
+	"kaas/coord/group/assignor"
 )
 
 // Each type of group has its own describe request, which answers GROUP_ID_NOT_FOUND for the other types.
@@ -118,7 +118,7 @@ func (s *Session) streamsGroup(ctx context.Context, name string) (groupDescripti
 	streams := response.Groups[0]
 	g := groupDescription{groupSummary: groupSummary{name, "streams", streams.State, coordinator.NodeID}}
 	for _, m := range streams.Members {
-		g.Members = append(g.Members, groupMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, streamstask.Partitions(streams.Topology, m.Assignment.ActiveTasks)})
+		g.Members = append(g.Members, groupMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assignor.TaskPartitions(streams.Topology, m.Assignment.ActiveTasks)})
 	}
 	return g, kerr.ErrorForCode(streams.ErrorCode)
 }

@@ -1,12 +1,13 @@
-// Package taskassignor decides which member of a streams group runs which task. It is pure and
-// deterministic. Like Kafka 4.4's assignor, it assigns no warm-up tasks and ignores racks and tags.
-package taskassignor
+package assignor
 
 import (
 	"cmp"
 	"slices"
 	"strings"
 )
+
+// MERGED taskassignor decides which member of a streams group runs which task. It is pure and
+// deterministic. Like Kafka 4.4's assignor, it assigns no warm-up tasks and ignores racks and tags.
 
 // Tasks are sorted partitions by subtopology id.
 type Tasks = map[string][]int32
@@ -18,8 +19,8 @@ type Subtopology struct {
 	Stateful bool
 }
 
-// Member is one thread of a process. Tasks that do not exist are ignored.
-type Member struct {
+// TaskMember is one thread of a process. Tasks that do not exist are ignored.
+type TaskMember struct {
 	ID, Process string
 	// Active and Standby are the member's current assignment.
 	Active, Standby Tasks
@@ -27,8 +28,8 @@ type Member struct {
 	Offsets map[string]map[int32]int64
 }
 
-// Assignment is the target of one member. A map without tasks is nil.
-type Assignment struct{ Active, Standby Tasks }
+// TaskAssignment is the target of one member. A map without tasks is nil.
+type TaskAssignment struct{ Active, Standby Tasks }
 
 type task struct {
 	subtopology string
@@ -61,8 +62,8 @@ const (
 //   - Each stateful task has standbys copies, or as many as there are other processes. No process has a
 //     task twice.
 //   - Up to its share, a member keeps its tasks and gets those for which it has state.
-func Sticky(members []Member, subtopologies []Subtopology, standbys int) []Assignment {
-	result := make([]Assignment, len(members))
+func Sticky(members []TaskMember, subtopologies []Subtopology, standbys int) []TaskAssignment {
+	result := make([]TaskAssignment, len(members))
 	if len(members) == 0 {
 		return result
 	}

@@ -1,28 +1,27 @@
-// Package shareassignor is the "simple" assignor of share groups, in which several members may have
-// the same partition.
-package shareassignor
+package assignor
 
 import (
 	"slices"
-
-	"kaas/coord/group/assignor"
 )
 
-// Name is what ShareGroupDescribe calls the assignor.
-const Name = "simple"
+// MERGED shareassignor is the "simple" assignor of share groups, in which several members may have
+// the same partition.
 
-// Assign returns the partitions of each member, by its index. If all members have the same subscription,
+// NameSimple is what ShareGroupDescribe calls the assignor.
+const NameSimple = "simple"
+
+// Simple returns the partitions of each member, by its index. If all members have the same subscription,
 // their topics are spread together. Otherwise each topic is spread over its own subscribers.
-func Assign(members []assignor.Member, assignable assignor.Partitions) []assignor.Partitions {
-	targets := make([]assignor.Partitions, len(members))
+func Simple(members []Member, assignable Partitions) []Partitions {
+	targets := make([]Partitions, len(members))
 	everyone, same := make([]int, len(members)), true
 	for i := range members {
-		targets[i], everyone[i] = assignor.Partitions{}, i
+		targets[i], everyone[i] = Partitions{}, i
 		same = same && slices.Equal(members[i].Topics, members[0].Topics)
 	}
-	assign := func(topics []assignor.TopicID, subscribers []int) {
+	assign := func(topics []TopicID, subscribers []int) {
 		s := newSpread(topics, assignable, len(subscribers))
-		for j, partitions := range s.assign(func(j int) assignor.Partitions { return members[subscribers[j]].Current }) {
+		for j, partitions := range s.assign(func(j int) Partitions { return members[subscribers[j]].Current }) {
 			target := targets[subscribers[j]]
 			slices.Sort(partitions)
 			for _, index := range partitions {
@@ -35,27 +34,27 @@ func Assign(members []assignor.Member, assignable assignor.Partitions) []assigno
 		assign(members[0].Topics, everyone)
 		return targets
 	}
-	subscribers := map[assignor.TopicID][]int{}
+	subscribers := map[TopicID][]int{}
 	for i := range members {
 		for _, topic := range members[i].Topics {
 			subscribers[topic] = append(subscribers[topic], i)
 		}
 	}
 	for topic, list := range subscribers {
-		assign([]assignor.TopicID{topic}, list)
+		assign([]TopicID{topic}, list)
 	}
 	return targets
 }
 
 type partition struct {
-	topic  assignor.TopicID
+	topic  TopicID
 	number int32
 }
 
 // spread gives every partition the same number of members, the lowest with which no member is idle.
 // The members' loads differ by one at most.
 type spread struct {
-	topics     []assignor.TopicID
+	topics     []TopicID
 	partitions []partition
 	index      map[partition]int
 	open       []int   // members that each partition still needs
@@ -64,7 +63,7 @@ type spread struct {
 	base, extra int
 }
 
-func newSpread(topics []assignor.TopicID, assignable assignor.Partitions, members int) *spread {
+func newSpread(topics []TopicID, assignable Partitions, members int) *spread {
 	s := &spread{topics: topics, index: map[partition]int{}, has: make([][]int, members)}
 	for _, topic := range topics {
 		for _, number := range assignable[topic] {
@@ -85,7 +84,7 @@ func (s *spread) give(member, p int) {
 }
 
 // assign lets members keep what they have, as far as it fits, and then fills the open places.
-func (s *spread) assign(current func(member int) assignor.Partitions) [][]int {
+func (s *spread) assign(current func(member int) Partitions) [][]int {
 	surplus := make([][]int, len(s.has))
 	for member := range s.has {
 		had := current(member)

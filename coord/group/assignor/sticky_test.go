@@ -1,4 +1,4 @@
-package taskassignor
+package assignor
 
 import (
 	"fmt"
@@ -22,14 +22,14 @@ func list(set Tasks) (ids []taskID) {
 	return ids
 }
 
-func adopt(members []Member, result []Assignment) {
+func adopt(members []TaskMember, result []TaskAssignment) {
 	for i := range members {
 		members[i].Active, members[i].Standby = result[i].Active, result[i].Standby
 	}
 }
 
 // checkRules fails unless the result keeps what Sticky promises for any input.
-func checkRules(t *testing.T, members []Member, subtopologies []Subtopology, standbys int, result []Assignment) {
+func checkRules(t *testing.T, members []TaskMember, subtopologies []Subtopology, standbys int, result []TaskAssignment) {
 	t.Helper()
 	active, standby, onProcess := map[taskID]int{}, map[taskID]int{}, map[string]map[taskID]bool{}
 	var counts []int
@@ -67,7 +67,7 @@ func checkRules(t *testing.T, members []Member, subtopologies []Subtopology, sta
 }
 
 // fewestMoves is how many active tasks any balanced assignment takes from their owners.
-func fewestMoves(members []Member, tasks int) (moves int) {
+func fewestMoves(members []TaskMember, tasks int) (moves int) {
 	base, extra := tasks/len(members), tasks%len(members)
 	for _, m := range members {
 		if over := len(list(m.Active)) - base; over > 0 {
@@ -80,7 +80,7 @@ func fewestMoves(members []Member, tasks int) (moves int) {
 
 // checkSettles fails if tasks keep moving in a group that does not change. A standby task may move at
 // first, because it can reach a member that the previous assignment had to pass over.
-func checkSettles(t *testing.T, members []Member, subtopologies []Subtopology, standbys int) {
+func checkSettles(t *testing.T, members []TaskMember, subtopologies []Subtopology, standbys int) {
 	t.Helper()
 	for range 10 {
 		result, settled := Sticky(members, subtopologies, standbys), true
@@ -107,14 +107,14 @@ func TestStickyOverJoinsAndLeaves(t *testing.T) {
 			subtopologies = append(subtopologies, Subtopology{fmt.Sprint(i), 1 + r.Int32N(9), r.IntN(2) == 0})
 			tasks += int(subtopologies[i].Tasks)
 		}
-		var members []Member
+		var members []TaskMember
 		for step := range 20 {
 			if len(members) > 1 && r.IntN(3) == 0 {
 				i := r.IntN(len(members))
 				members = slices.Delete(members, i, i+1)
 			} else {
 				offsets := map[string]map[int32]int64{fmt.Sprint(r.IntN(5)): {r.Int32N(12) - 1: r.Int64N(9)}}
-				members = append(members, Member{ID: fmt.Sprint(step), Process: fmt.Sprint(r.IntN(5)), Offsets: offsets})
+				members = append(members, TaskMember{ID: fmt.Sprint(step), Process: fmt.Sprint(r.IntN(5)), Offsets: offsets})
 			}
 			result := Sticky(members, subtopologies, standbys)
 			checkRules(t, members, subtopologies, standbys, result)
@@ -143,23 +143,23 @@ func TestStickyChoices(t *testing.T) {
 	for _, c := range []struct {
 		name            string
 		tasks, standbys int
-		members         []Member
-		want            []Assignment
+		members         []TaskMember
+		want            []TaskAssignment
 	}{
-		{"nobody", 1, 1, nil, []Assignment{}},
+		{"nobody", 1, 1, nil, []TaskAssignment{}},
 		{"the standby takes over", 1, 0,
-			[]Member{{ID: "a", Process: "a", Offsets: state(9)}, {ID: "b", Process: "b", Standby: one(0)}}, []Assignment{{}, {Active: one(0)}}},
+			[]TaskMember{{ID: "a", Process: "a", Offsets: state(9)}, {ID: "b", Process: "b", Standby: one(0)}}, []TaskAssignment{{}, {Active: one(0)}}},
 		{"the newest state on disk wins", 1, 1,
-			[]Member{{ID: "a", Process: "a"}, {ID: "b", Process: "b", Offsets: state(3)}, {ID: "c", Process: "c", Offsets: state(9)}},
-			[]Assignment{{}, {Standby: one(0)}, {Active: one(0)}}},
+			[]TaskMember{{ID: "a", Process: "a"}, {ID: "b", Process: "b", Offsets: state(3)}, {ID: "c", Process: "c", Offsets: state(9)}},
+			[]TaskAssignment{{}, {Standby: one(0)}, {Active: one(0)}}},
 		{"the former owner becomes the standby", 2, 1,
-			[]Member{{ID: "a", Process: "a", Active: one(0, 1)}, {ID: "b", Process: "b"}},
-			[]Assignment{{one(0), one(1)}, {one(1), one(0)}}},
+			[]TaskMember{{ID: "a", Process: "a", Active: one(0, 1)}, {ID: "b", Process: "b"}},
+			[]TaskAssignment{{one(0), one(1)}, {one(1), one(0)}}},
 		{"processes share before threads do", 2, 0,
-			[]Member{{ID: "a1", Process: "a"}, {ID: "a2", Process: "a"}, {ID: "b1", Process: "b"}, {ID: "b2", Process: "b"}},
-			[]Assignment{{Active: one(0)}, {}, {Active: one(1)}, {}}},
+			[]TaskMember{{ID: "a1", Process: "a"}, {ID: "a2", Process: "a"}, {ID: "b1", Process: "b"}, {ID: "b2", Process: "b"}},
+			[]TaskAssignment{{Active: one(0)}, {}, {Active: one(1)}, {}}},
 		{"tasks that do not exist, and one with two owners", 1, 1 << 30,
-			[]Member{{ID: "a", Active: Tasks{"0": {-1, 0, 7}, "gone": {0}}}, {ID: "b", Active: one(0)}}, []Assignment{{Active: one(0)}, {}}},
+			[]TaskMember{{ID: "a", Active: Tasks{"0": {-1, 0, 7}, "gone": {0}}}, {ID: "b", Active: one(0)}}, []TaskAssignment{{Active: one(0)}, {}}},
 	} {
 		if got := Sticky(c.members, []Subtopology{{"0", int32(c.tasks), true}}, c.standbys); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
@@ -169,9 +169,9 @@ func TestStickyChoices(t *testing.T) {
 
 func TestStickySpreadsEachSubtopology(t *testing.T) {
 	subtopologies := []Subtopology{{"0", 6, true}, {"1", 6, false}}
-	members := []Member{{ID: "a", Process: "a"}}
+	members := []TaskMember{{ID: "a", Process: "a"}}
 	adopt(members, Sticky(members, subtopologies, 0))
-	for _, a := range Sticky(append(members, Member{ID: "b", Process: "b"}, Member{ID: "c", Process: "c"}), subtopologies, 0) {
+	for _, a := range Sticky(append(members, TaskMember{ID: "b", Process: "b"}, TaskMember{ID: "c", Process: "c"}), subtopologies, 0) {
 		if len(a.Active["0"]) != 2 || len(a.Active["1"]) != 2 {
 			t.Errorf("a member has %v, want two tasks of each subtopology", a.Active)
 		}
@@ -179,9 +179,9 @@ func TestStickySpreadsEachSubtopology(t *testing.T) {
 }
 
 func BenchmarkSticky(b *testing.B) {
-	members, subtopologies := make([]Member, 1000), []Subtopology{{"0", 5000, true}, {"1", 5000, false}}
+	members, subtopologies := make([]TaskMember, 1000), []Subtopology{{"0", 5000, true}, {"1", 5000, false}}
 	for i := range members {
-		members[i] = Member{ID: fmt.Sprint(i), Process: fmt.Sprint(i / 4)}
+		members[i] = TaskMember{ID: fmt.Sprint(i), Process: fmt.Sprint(i / 4)}
 	}
 	adopt(members, Sticky(members, subtopologies, 2))
 	for b.Loop() {

@@ -1,11 +1,9 @@
-package shareassignor
+package assignor
 
 import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-
-	"kaas/coord/group/assignor"
 )
 
 func numbers(n int) (list []int32) {
@@ -16,7 +14,7 @@ func numbers(n int) (list []int32) {
 }
 
 // checkSpread checks the rules for members that share these topics.
-func checkSpread(t *testing.T, targets []assignor.Partitions, topics []assignor.TopicID, assignable assignor.Partitions) {
+func checkSpread(t *testing.T, targets []Partitions, topics []TopicID, assignable Partitions) {
 	t.Helper()
 	holders, total, loads := map[partition]int{}, 0, make([]int, len(targets))
 	for _, topic := range topics {
@@ -48,21 +46,21 @@ func checkSpread(t *testing.T, targets []assignor.Partitions, topics []assignor.
 // Groups change at random, and each assignment starts from the one before.
 func TestAssignIsEvenAndStable(t *testing.T) {
 	t.Parallel()
-	topics := []assignor.TopicID{{1}, {2}}
+	topics := []TopicID{{1}, {2}}
 	for seed := range uint64(300) {
 		r, mixed := rand.New(rand.NewPCG(seed, 1)), seed%3 == 0
-		members := []assignor.Member{{Topics: topics}}
+		members := []Member{{Topics: topics}}
 		for range 20 {
-			assignable := assignor.Partitions{topics[0]: numbers(r.IntN(9)), topics[1]: numbers(1 + r.IntN(4))[1:]}
-			members = slices.DeleteFunc(members, func(assignor.Member) bool { return r.IntN(5) == 0 })
+			assignable := Partitions{topics[0]: numbers(r.IntN(9)), topics[1]: numbers(1 + r.IntN(4))[1:]}
+			members = slices.DeleteFunc(members, func(Member) bool { return r.IntN(5) == 0 })
 			for range r.IntN(6) {
-				members = append(members, assignor.Member{Topics: topics})
+				members = append(members, Member{Topics: topics})
 			}
-			if members = append(members, assignor.Member{Topics: topics}); mixed {
-				members = append(members, assignor.Member{Topics: topics[:1]})
+			if members = append(members, Member{Topics: topics}); mixed {
+				members = append(members, Member{Topics: topics[:1]})
 			}
-			targets := Assign(members, assignable)
-			var both []assignor.Partitions
+			targets := Simple(members, assignable)
+			var both []Partitions
 			for i := range members {
 				if members[i].Current = targets[i]; len(members[i].Topics) == 2 {
 					both = append(both, targets[i])
@@ -76,7 +74,7 @@ func TestAssignIsEvenAndStable(t *testing.T) {
 			} else {
 				checkSpread(t, targets, topics, assignable)
 			}
-			if again := Assign(members, assignable); !slices.EqualFunc(again, targets, assignor.Equal) {
+			if again := Simple(members, assignable); !slices.EqualFunc(again, targets, Equal) {
 				t.Fatalf("without a change, %v became %v", targets, again)
 			}
 		}
@@ -85,11 +83,11 @@ func TestAssignIsEvenAndStable(t *testing.T) {
 
 func TestANewMemberMovesOnlyItsOwnPartitions(t *testing.T) {
 	t.Parallel()
-	topic := assignor.TopicID{1}
-	var members []assignor.Member
+	topic := TopicID{1}
+	var members []Member
 	for range 12 {
-		members = append(members, assignor.Member{Topics: []assignor.TopicID{topic}})
-		for i, target := range Assign(members, assignor.Partitions{topic: numbers(12)}) {
+		members = append(members, Member{Topics: []TopicID{topic}})
+		for i, target := range Simple(members, Partitions{topic: numbers(12)}) {
 			had := members[i].Current
 			if had != nil && slices.ContainsFunc(target[topic], func(p int32) bool { return !slices.Contains(had[topic], p) }) {
 				t.Fatalf("of %d members, one went from %v to %v", len(members), had, target)

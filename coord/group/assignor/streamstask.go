@@ -1,5 +1,4 @@
-// Package streamstask shows the tasks of a streams group as partitions, for the command line and the console.
-package streamstask
+package assignor
 
 import (
 	"slices"
@@ -7,8 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Partitions returns what tasks read, by topic. The topology may be nil.
-func Partitions(topology *kmsg.StreamsGroupDescribeResponseGroupTopology, tasks []kmsg.TaskIDs) map[string][]int32 {
+// MERGED streamstask shows the tasks of a streams group as partitions, for the command line and the console.
+
+// TaskPartitions returns what tasks read, by topic. The topology may be nil.
+func TaskPartitions(topology *kmsg.StreamsGroupDescribeResponseGroupTopology, tasks []kmsg.TaskIDs) map[string][]int32 {
 	read := map[string][]int32{}
 	if topology == nil {
 		return read

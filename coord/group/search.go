@@ -1,4 +1,4 @@
-package topicregex
+package group
 
 import (
 	"regexp"
@@ -13,8 +13,8 @@ import (
 // group's expressions at most.
 const groupRegexCompileSteps = limits.GroupRegexTurnSteps / 4
 
-// Compile reads an expression of RE2's syntax. Topics must match as a whole.
-func Compile(expression string) (*regexp.Regexp, error) {
+// CompileTopicRegex reads an expression of RE2's syntax. Topics must match as a whole.
+func CompileTopicRegex(expression string) (*regexp.Regexp, error) {
 	pattern, err := boundedregex.Compile(expression)
 	if err != nil {
 		return nil, err
@@ -22,10 +22,10 @@ func Compile(expression string) (*regexp.Regexp, error) {
 	return pattern.Regexp, nil
 }
 
-// Search looks for the topics that an expression matches, in steps of a bounded
+// TopicSearch looks for the topics that an expression matches, in steps of a bounded
 // cost: nobody's expression may hold up the other groups of a shard. Owner: whoever
 // calls Step.
-type Search struct {
+type TopicSearch struct {
 	Regex string
 	Image *meta.Image
 	// Topics that were found so far, all and sorted after the last step.
@@ -37,20 +37,20 @@ type Search struct {
 	next    int // of the image's topics
 }
 
-// NewSearch begins a search among the topics that allowed lets through. The expression is compiled
+// NewTopicSearch begins a search among the topics that allowed lets through. The expression is compiled
 // by the first step.
-func NewSearch(regex string, image *meta.Image, allowed func(topic string) bool) *Search {
-	return &Search{Regex: regex, Image: image, allowed: allowed}
+func NewTopicSearch(regex string, image *meta.Image, allowed func(topic string) bool) *TopicSearch {
+	return &TopicSearch{Regex: regex, Image: image, allowed: allowed}
 }
 
 // Step goes on as far as one turn may; true: the topics are complete and sorted.
-func (s *Search) Step() bool {
+func (s *TopicSearch) Step() bool {
 	left := limits.GroupRegexTurnSteps
 	return s.StepWithin(&left)
 }
 
 // StepWithin is Step for searches that share a turn: it subtracts its work from left.
-func (s *Search) StepWithin(left *int) bool {
+func (s *TopicSearch) StepWithin(left *int) bool {
 	if *left <= 0 {
 		return false
 	}

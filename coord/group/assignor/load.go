@@ -1,4 +1,4 @@
-package taskassignor
+package assignor
 
 import (
 	"cmp"
@@ -8,9 +8,9 @@ import (
 )
 
 type member struct {
-	*Member
+	*TaskMember
 	process *process
-	result  *Assignment
+	result  *TaskAssignment
 	tasks   int
 }
 
@@ -23,9 +23,9 @@ type process struct {
 }
 
 // newMembers returns the members sorted by id, and their processes.
-func newMembers(input []Member, results []Assignment) (members []*member, processes queue[*process]) {
+func newMembers(input []TaskMember, results []TaskAssignment) (members []*member, processes queue[*process]) {
 	for i := range input {
-		members = append(members, &member{Member: &input[i], result: &results[i]})
+		members = append(members, &member{TaskMember: &input[i], result: &results[i]})
 	}
 	slices.SortFunc(members, func(a, b *member) int { return strings.Compare(a.ID, b.ID) })
 	byID := map[string]*process{}
