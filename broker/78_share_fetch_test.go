@@ -21,7 +21,6 @@ import (
 	"kaas/coord/share"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
-	"kaas/internal/share/sharepartition"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta/config"
@@ -147,7 +146,7 @@ func TestShareRequestsThatAreRefused(t *testing.T) {
 	f.consumer("b").poll(1).is("SHARE_SESSION_LIMIT_REACHED")
 	a.ack(accept(1, 0)).is("p0 INVALID_REQUEST")
 	a.ack(accept(0, math.MaxInt64)).is("p0 INVALID_REQUEST")
-	a.poll(1, ackOf(sharepartition.Renew, 0, 0)).is("p0 ack:INVALID_REQUEST")
+	a.poll(1, ackOf(share.Renew, 0, 0)).is("p0 ack:INVALID_REQUEST")
 
 	f.Authorizer = deny{"READ TOPIC t": true}
 	a.fetch(1, accept(0, 0)).is("p0 TOPIC_AUTHORIZATION_FAILED ack:TOPIC_AUTHORIZATION_FAILED")
@@ -184,12 +183,12 @@ func TestWhatEndsTheWaitOfAShareFetch(t *testing.T) {
 		want  string
 	}{
 		"capacity":   {func(h, _ *shareConsumer) { h.ack(accept(0, 9)) }, "p0 10-19#1 [10-19]"},
-		"release":    {func(h, _ *shareConsumer) { h.ack(ackOf(sharepartition.Release, 0, 9)) }, again},
+		"release":    {func(h, _ *shareConsumer) { h.ack(ackOf(share.Release, 0, 9)) }, again},
 		"close":      {func(h, _ *shareConsumer) { h.epoch = -1; h.ack().is("") }, again},
 		"disconnect": {func(h, _ *shareConsumer) { h.disconnect() }, again},
 		"lock timeout": {func(h, _ *shareConsumer) {
 			h.configure(map[string]string{"share.record.lock.duration.ms": "1000"})
-			r := h.ackRequest(ackOf(sharepartition.Renew, 0, 9))
+			r := h.ackRequest(ackOf(share.Renew, 0, 9))
 			r.IsRenewAck = true
 			h.start(r).is("p0")
 		}, again},
@@ -283,7 +282,7 @@ func TestShareFetchAfterDeleteRecords(t *testing.T) {
 func TestShareGroupBeyondTheEndOfTheLog(t *testing.T) {
 	f := newShareFixture(t, 1)
 	f.store.Read(share.Key{Group: "g", TopicID: f.topic}, 0, func(state share.State, _ *kerr.Error) {
-		state.StartOffset, state.Batches = 50, []share.Batch{{First: 50, Last: 59, State: share.Acknowledged, DeliveryCount: 1}}
+		state.StartOffset, state.Batches = 50, []share.StateBatch{{First: 50, Last: 59, State: share.Acknowledged, DeliveryCount: 1}}
 		f.store.Write(share.Key{Group: "g", TopicID: f.topic}, state, func(*kerr.Error) {})
 	})
 	call := f.consumer("a").fetch(10).waits()
@@ -295,7 +294,7 @@ func TestRepairOfLostOffsetsIsRepeated(t *testing.T) {
 	f := newShareFixture(t, 1)
 	key := share.Key{Group: "g", TopicID: f.topic}
 	f.store.Read(key, 0, func(state share.State, _ *kerr.Error) {
-		state.Batches = []share.Batch{{First: 0, Last: 9, State: share.Acknowledged, DeliveryCount: 1}}
+		state.Batches = []share.StateBatch{{First: 0, Last: 9, State: share.Acknowledged, DeliveryCount: 1}}
 		f.store.Write(key, state, func(*kerr.Error) {})
 	})
 	f.store.hold()

@@ -12,8 +12,6 @@ import (
 	"kaas/cluster/assignment"
 	"kaas/codec/batch"
 	"kaas/coord/share"
-	"kaas/internal/share/deadletter"
-	"kaas/internal/share/sharepartition"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta/config"
@@ -57,8 +55,8 @@ func TestDeadLetters(t *testing.T) {
 	f.produce(0, 3, 0)
 	a := f.consumer("a")
 	a.fetch(3).is("p0 0-2#1 [0-2]")
-	a.fetch(3, accept(0, 0), ackOf(sharepartition.Reject, 1, 1), ackOf(sharepartition.Release, 2, 2)).is("p0 2-2#2 [0-2]")
-	a.ack(ackOf(sharepartition.Release, 2, 2)).is("p0")
+	a.fetch(3, accept(0, 0), ackOf(share.Reject, 1, 1), ackOf(share.Release, 2, 2)).is("p0 2-2#2 [0-2]")
+	a.ack(ackOf(share.Release, 2, 2)).is("p0")
 	if got := deadLetters(t, f.Broker, "dlq.g", 2); got != "1|1|Offset rejected by client. 2|2|Offset delivery count exceeded the threshold." {
 		t.Fatal(got)
 	}
@@ -76,7 +74,7 @@ func TestDeadLettersNeedTheConsentOfTheTopic(t *testing.T) {
 		f.produce(0, 1, 0)
 		a := f.consumer("a")
 		a.fetch(1).is("p0 0-0#1 [0-0]")
-		a.ack(ackOf(sharepartition.Reject, 0, 0)).is("p0")
+		a.ack(ackOf(share.Reject, 0, 0)).is("p0")
 		f.awaitFailedDeadLetters()
 		if f.Store.Get("dlq.other", 0).LogEndOffset() != 0 || f.Store.Get("dlq.missing", 0) != nil {
 			t.Fatalf("%s was written to", topic)
@@ -107,12 +105,12 @@ func TestRecordIsUnfinishedUntilItsDeadLetterIsWritten(t *testing.T) {
 	f.produce(0, 1, 0)
 	a := f.consumer("a")
 	a.fetch(1).is("p0 0-0#1 [0-0]")
-	a.ack(ackOf(sharepartition.Reject, 0, 0)).is("p0")
+	a.ack(ackOf(share.Reject, 0, 0)).is("p0")
 	f.awaitFailedDeadLetters()
 	if n := finished(); n != 0 {
 		t.Fatalf("%d records are finished without a dead letter", n)
 	}
-	testutil.Must(t, f.TopicCreator.EnsureTopic(t.Context(), "dlq.late", 1, deadletter.TopicConfig()))
+	testutil.Must(t, f.TopicCreator.EnsureTopic(t.Context(), "dlq.late", 1, share.DeadLetterTopicConfig()))
 	if got := deadLetters(t, f.Broker, "dlq.late", 1); got != "0|0|Offset rejected by client." {
 		t.Fatal(got)
 	}
@@ -127,8 +125,8 @@ func TestDeadLettersResumeOnAnotherBroker(t *testing.T) {
 		return peers
 	}
 	here, there := newDataBroker(t, testTopics{"t": 1}), newDataBroker(t, nil)
-	testutil.Must(t, here.TopicCreator.EnsureTopic(t.Context(), "dlq.g", 1, deadletter.TopicConfig()))
-	testutil.Must(t, there.TopicCreator.EnsureTopic(t.Context(), "dlq.g", 1, deadletter.TopicConfig()))
+	testutil.Must(t, here.TopicCreator.EnsureTopic(t.Context(), "dlq.g", 1, share.DeadLetterTopicConfig()))
+	testutil.Must(t, there.TopicCreator.EnsureTopic(t.Context(), "dlq.g", 1, share.DeadLetterTopicConfig()))
 	holder, log := listen(2), assignment.NewMemory("cluster")
 	holder.Handle(peer.DeadLetters, func(request []byte, respond func([]byte, error)) {
 		copy(request, there.catalog.Topic("dlq.g").ID[:]) // the brokers of a real cluster agree on the id
@@ -148,7 +146,7 @@ func TestDeadLettersResumeOnAnotherBroker(t *testing.T) {
 	f.produce(0, 1, 0)
 	key := share.Key{Group: "g", TopicID: f.topic}
 	f.store.Read(key, 0, func(state share.State, _ *kerr.Error) { // as an earlier leader has left it
-		state.Batches = []share.Batch{{State: share.Archiving, DeliveryCount: 1}}
+		state.Batches = []share.StateBatch{{State: share.Archiving, DeliveryCount: 1}}
 		f.store.Write(key, state, func(*kerr.Error) {})
 	})
 	f.consumer("a").poll(1).is("p0")

@@ -46,7 +46,7 @@ func TestShareGroupLag(t *testing.T) {
 	(&shareFixture{Broker: b, t: t, topic: id}).produce(0, 10, 1)
 	written := make(chan *kerr.Error, 1)
 	b.coordinators.ShareState().Write(share.Key{Group: "g", TopicID: id}, share.State{StateEpoch: 1, StartOffset: 3, CompleteCount: 2,
-		Batches: []share.Batch{{First: 5, Last: 6, State: share.Acknowledged, DeliveryCount: 1}}}, func(err *kerr.Error) { written <- err })
+		Batches: []share.StateBatch{{First: 5, Last: 6, State: share.Acknowledged, DeliveryCount: 1}}}, func(err *kerr.Error) { written <- err })
 	if err := <-written; err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/coord/share"
-	"kaas/internal/share/sharepartition"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
@@ -30,7 +29,7 @@ type shareFixture struct {
 
 // heldShareStore keeps writes back while holding is set.
 type heldShareStore struct {
-	share.Memory
+	share.MemoryStore
 	mu      sync.Mutex
 	holding bool
 	held    []func(*kerr.Error)
@@ -41,7 +40,7 @@ func (s *heldShareStore) Write(key share.Key, change share.State, done func(*ker
 		if failure != nil {
 			done(failure)
 		} else {
-			s.Memory.Write(key, change, done)
+			s.MemoryStore.Write(key, change, done)
 		}
 	}
 	s.mu.Lock()
@@ -169,7 +168,7 @@ func ackOf(kind int8, first, last int64) shareAck {
 	return shareAck{FirstOffset: first, LastOffset: last, AcknowledgeTypes: []int8{kind}}
 }
 
-func accept(first, last int64) shareAck { return ackOf(sharepartition.Accept, first, last) }
+func accept(first, last int64) shareAck { return ackOf(share.Accept, first, last) }
 
 // fetchRequest is the next request of the session. It waits for records, and acknowledges in partition 0.
 func (c *shareConsumer) fetchRequest(maxRecords int32, acks ...shareAck) *kmsg.ShareFetchRequest {

@@ -11,7 +11,6 @@ import (
 	"kaas/coord/share"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
-	"kaas/internal/share/sharepartition"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -42,7 +41,7 @@ func (c *shareConsumer) ackAll(all acquiredRanges, types ...int8) (accepted int)
 			for offset := r.FirstOffset; offset <= r.LastOffset; offset++ {
 				kind := types[int(offset)%len(types)]
 				ack.AcknowledgeTypes = append(ack.AcknowledgeTypes, kind)
-				if kind == sharepartition.Accept {
+				if kind == share.Accept {
 					accepted++
 				}
 			}
@@ -62,7 +61,7 @@ func (c *shareConsumer) drain(memory *budget.Share) (accepted int) {
 			if memory.UsedBytes() > 2*memory.LimitBytes() {
 				c.t.Fatalf("%+v", memory.Usage())
 			}
-			accepted += c.ackAll(all, sharepartition.Accept)
+			accepted += c.ackAll(all, share.Accept)
 		}
 	}
 	return accepted
@@ -82,7 +81,7 @@ func TestMixedAcknowledgementsTakeBoundedMemory(t *testing.T) {
 	if len(all) != partitions {
 		t.Errorf("only %d partitions give records", len(all))
 	}
-	accepted := a.ackAll(all, sharepartition.Release, sharepartition.Accept)
+	accepted := a.ackAll(all, share.Release, share.Accept)
 	if accepted += a.drain(memory); accepted != partitions*records {
 		t.Errorf("%d records were accepted", accepted)
 	}
@@ -117,7 +116,7 @@ func TestFragmentedSharePartitionLeavesMemoryToOthers(t *testing.T) {
 	f.produce(0, 300, 0)
 	a := f.consumer("a")
 	a.fetch(1).is("p0 0-200#1 [0-200]")
-	types := slices.Repeat([]int8{sharepartition.Accept, sharepartition.Reject}, 100)
+	types := slices.Repeat([]int8{share.Accept, share.Reject}, 100)
 	a.poll(1, shareAck{FirstOffset: 1, LastOffset: 200, AcknowledgeTypes: types}).is("p0")
 	a.fetch(1, accept(0, 0)).is("p0 201-500#1 [201-500]")
 }
@@ -129,7 +128,7 @@ func TestFragmentedSharePartitionsLoadInTurn(t *testing.T) {
 	f.shares.GroupMemory = memory
 	stored := share.State{StateEpoch: 1}
 	for offset := int64(1); offset < records; offset += 2 {
-		stored.Batches = append(stored.Batches, share.Batch{
+		stored.Batches = append(stored.Batches, share.StateBatch{
 			First: offset, Last: offset, State: share.Acknowledged, DeliveryCount: 1,
 		})
 	}
@@ -170,7 +169,7 @@ func (s *lateShareReads) Read(key share.Key, epoch int32, done func(share.State,
 }
 
 func TestAcknowledgementTypesAreNoEntries(t *testing.T) {
-	types := slices.Repeat([]int8{sharepartition.Accept}, 2*limits.RequestEntries)
+	types := slices.Repeat([]int8{share.Accept}, 2*limits.RequestEntries)
 	ack := shareAck{LastOffset: int64(len(types)) - 1, AcknowledgeTypes: types}
 	a := newShareFixture(t, 1).consumer("a")
 	a.poll(1).is("p0")

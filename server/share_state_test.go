@@ -94,7 +94,7 @@ func (c *configured) mustWork(want ...int64) {
 
 // storesShareState replays the log of the share coordinator.
 func (c *configured) storesShareState(id meta.UUID) bool {
-	log, m := c.store.Get(meta.ShareGroupStateTopic, 0), share.NewMachine(share.Config{})
+	log, m := c.store.Get(meta.ShareGroupStateTopic, 0), share.NewMachine(share.MachineConfig{})
 	slice, err := log.Reader().Read(logstore.ReadRequest{
 		Offset:      log.LogStartOffset(),
 		MaxBytes:    1 << 20,

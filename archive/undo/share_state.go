@@ -16,7 +16,7 @@ import (
 // readShareState returns the positions of the share groups in the topic.
 func (c *choice) readShareState(ctx context.Context, dir string, warnings io.Writer) (saved []meta.CommittedOffset, _ error) {
 	for _, p := range c.partitionsOf(meta.ShareGroupStateTopic) {
-		m, unreadable := share.NewMachine(share.Config{}), 0
+		m, unreadable := share.NewMachine(share.MachineConfig{}), 0
 		err := eachRecord(ctx, dir, p, func(v batch.View, r *batch.Record) {
 			if !v.IsControl() && m.Replay(&coord.Record{Key: r.Key, Value: r.Value, Offset: r.Offset}) != nil {
 				unreadable++

@@ -22,7 +22,7 @@ func FuzzPeerRequest(f *testing.F) {
 	f.Add(uint8(enlist), encodeEnlist(txn.AddRequest{
 		TransactionalID: "id", ProducerID: testProducerID, Partitions: []TopicPartition{{Topic: "orders"}},
 	}, true))
-	f.Add(uint8(shareState), (&share.Request{Op: share.OpWrite}).Marshal())
+	f.Add(uint8(shareState), (&share.StateRequest{Op: share.OpWrite}).Marshal())
 	f.Add(uint8(hold), []byte{1})
 	f.Fuzz(func(t *testing.T, method uint8, request []byte) {
 		k := &testCluster{t: t, log: assignment.NewMemory("cluster")}

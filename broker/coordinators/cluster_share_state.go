@@ -16,7 +16,7 @@ import (
 
 // sendShareState goes by the assignment. A request that has failed is never handled after its retry: package
 // peer sees to that for one broker, and a deposed coordinator cannot commit.
-func (c *cluster) sendShareState(topic Topic, shard int32, r *share.Request, done func(share.State, *kerr.Error)) {
+func (c *cluster) sendShareState(topic Topic, shard int32, r *share.StateRequest, done func(share.State, *kerr.Error)) {
 	assigned := c.Log.Current()
 	p, _ := assigned.Partition(topic.ID(), shard)
 	if p.Holder == c.Self {
@@ -41,7 +41,7 @@ func (c *cluster) sendShareState(topic Topic, shard int32, r *share.Request, don
 
 // serveShareState never forwards: the sender tries again with a newer assignment.
 func (c *cluster) serveShareState(body []byte, respond func([]byte, error)) {
-	shares, r := c.coordinators.shares, new(share.Request)
+	shares, r := c.coordinators.shares, new(share.StateRequest)
 	if err := r.Unmarshal(body); err != nil {
 		respond(nil, err)
 		return
@@ -67,7 +67,7 @@ func (c *cluster) serveShareState(body []byte, respond func([]byte, error)) {
 func (c *cluster) tellShareLeader(key share.Key, done func()) {
 	assigned := c.Log.Current()
 	if p, ok := assigned.Partition(key.TopicID, key.Partition); ok && p.Holder != c.Self {
-		r := share.Request{Op: share.OpReplaced, Key: key}
+		r := share.StateRequest{Op: share.OpReplaced, Key: key}
 		c.send(assigned.Incarnations[p.Holder], peer.ShareState, r.Marshal(), func([]byte, error) {
 			defer contain.Fatal() // done cannot run twice
 			done()

@@ -35,7 +35,7 @@ type mode interface {
 	// deleted reports whether the assignment has a topic as deleted for good.
 	deleted(meta.UUID) bool
 	// These are the parts of share.Transport that may need another broker.
-	sendShareState(topic Topic, shard int32, r *share.Request, done func(share.State, *kerr.Error))
+	sendShareState(topic Topic, shard int32, r *share.StateRequest, done func(share.State, *kerr.Error))
 	tellShareLeader(key share.Key, done func())
 	confirmShareLeader(key share.Key, leaderEpoch int32, done func(newest bool))
 }

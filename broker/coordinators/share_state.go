@@ -73,7 +73,7 @@ func (c *Coordinators) checkShareKey(r *codec.Request, key string) *kerr.Error {
 func (s *shareState) newMachine(shard int32) *share.Machine {
 	stored, _ := s.shards.logs.Load(shard)
 	log, _ := stored.(*logstore.Partition) // nil only if the load is cancelled already
-	return share.NewMachine(share.Config{
+	return share.NewMachine(share.MachineConfig{
 		UpdatesPerSnapshot: s.c.config.ShareCoordinatorSnapshotUpdateRecordsPerSnapshot,
 		PruneIntervalMs:    int64(s.c.config.ShareCoordinatorStateTopicPruneIntervalMs),
 		Log:                prunedLog{s, log},
@@ -106,7 +106,7 @@ func (s *shareState) dropTopics(deleted func([16]byte) bool) {
 }
 
 // Send implements share.Transport.
-func (s *shareState) Send(r *share.Request, done func(share.State, *kerr.Error)) {
+func (s *shareState) Send(r *share.StateRequest, done func(share.State, *kerr.Error)) {
 	topic := s.c.topics.Topic(meta.ShareGroupStateTopic)
 	if topic != nil {
 		s.c.mode.sendShareState(topic, coord.PartitionFor(r.Key.String(), int32(topic.Partitions())), r, done)
@@ -121,7 +121,7 @@ func (s *shareState) Send(r *share.Request, done func(share.State, *kerr.Error))
 	done(share.State{}, kerr.CoordinatorNotAvailable)
 }
 
-func (s *shareState) submit(shard int32, r *share.Request, resume func(share.State, *kerr.Error)) {
+func (s *shareState) submit(shard int32, r *share.StateRequest, resume func(share.State, *kerr.Error)) {
 	done := func(state share.State, err *kerr.Error) {
 		defer contain.Fatal() // the caller goes on here with its own locks, which no reload releases
 		resume(state, err)
@@ -147,7 +147,7 @@ func (s *shareState) ConfirmLeader(key share.Key, leaderEpoch int32, done func(b
 	s.c.mode.confirmShareLeader(key, leaderEpoch, done)
 }
 
-func (a alone) sendShareState(_ Topic, shard int32, r *share.Request, done func(share.State, *kerr.Error)) {
+func (a alone) sendShareState(_ Topic, shard int32, r *share.StateRequest, done func(share.State, *kerr.Error)) {
 	a.c.shares.submit(shard, r, done)
 }
 
@@ -183,7 +183,7 @@ func (s *shareState) restore(ctx context.Context, id meta.UUID, saved []meta.Com
 	return nil
 }
 
-// prunedLog implements share.Log.
+// prunedLog implements share.ShardLog.
 type prunedLog struct {
 	shares *shareState
 	log    *logstore.Partition

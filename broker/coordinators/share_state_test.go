@@ -69,7 +69,7 @@ func (k *shareCluster) read(b *testBroker, leaderEpoch int32) shareAnswer {
 }
 
 func (k *shareCluster) accept(b *testBroker, change share.State, offset int64) shareAnswer {
-	change.Batches = []share.Batch{{First: offset, Last: offset, State: share.Acknowledged, DeliveryCount: 1}}
+	change.Batches = []share.StateBatch{{First: offset, Last: offset, State: share.Acknowledged, DeliveryCount: 1}}
 	return k.settled(func(done func(share.State, *kerr.Error)) {
 		b.ShareState().Write(k.key, change, func(err *kerr.Error) { done(share.State{}, err) })
 	})
@@ -140,7 +140,7 @@ func TestDeposedShareCoordinatorDoesNotAnswer(t *testing.T) {
 	k.takeOver(k.states, k.b)
 	k.want(k.initialize(2, 7), nil)
 	k.want(awaitShare(func(done func(share.State, *kerr.Error)) {
-		k.a.shares.Send(&share.Request{Op: share.OpRead, Key: k.key}, done)
+		k.a.shares.Send(&share.StateRequest{Op: share.OpRead, Key: k.key}, done)
 	}), kerr.CoordinatorNotAvailable)
 	k.a.stale.Store(nil)
 	if s := k.want(k.read(k.a, 0), nil); s.StartOffset != 7 {
@@ -201,14 +201,14 @@ func TestShareStateGoesWithADeletedTopicOnly(t *testing.T) {
 }
 
 // shareShard opens a partition of __share_group_state with small segments, and configures its machine.
-func shareShard(t *testing.T, files vfs.FS) (*logstore.Store, *logstore.Partition, share.Config) {
+func shareShard(t *testing.T, files vfs.FS) (*logstore.Store, *logstore.Partition, share.MachineConfig) {
 	store, err := logstore.Open(context.Background(), logstore.Options{Dirs: []string{"/data"}, FS: files, Logger: slog.New(slog.DiscardHandler)})
 	testutil.Must(t, err)
 	config := logstore.DefaultConfig()
 	config.SegmentBytes, config.FileDeleteDelayMs = 1024, 0
 	log, err := store.Ensure(meta.ShareGroupStateTopic, [16]byte{1}, 0, config)
 	testutil.Must(t, err)
-	return store, log, share.Config{UpdatesPerSnapshot: 500, PruneIntervalMs: 1, Log: prunedLog{new(shareState), log},
+	return store, log, share.MachineConfig{UpdatesPerSnapshot: 500, PruneIntervalMs: 1, Log: prunedLog{new(shareState), log},
 		Deleted: func([16]byte) bool { return false }, Damage: new(atomic.Int64), Logger: slog.New(slog.DiscardHandler)}
 }
 
@@ -252,14 +252,14 @@ func TestShareStateSurvivesACrashAnywhere(t *testing.T) {
 		answered := false
 		nowMs += 100
 		testutil.Must(t, steps.Turn(nowMs, nowMs, func(m *share.Machine, turn *coord.Turn) {
-			m.Handle(turn, &share.Request{Op: op, Key: key, State: state}, func(_ share.State, err *kerr.Error) { answered = err == nil })
+			m.Handle(turn, &share.StateRequest{Op: op, Key: key, State: state}, func(_ share.State, err *kerr.Error) { answered = err == nil })
 		}))
 		testutil.Await(t, "the commit", func() bool { return steps.Turn(nowMs, nowMs) == nil && answered })
 	}
 	handle(share.OpInitialize, idle, share.State{StartOffset: 7})
 	handle(share.OpInitialize, busy, share.State{})
 	for offset := int64(0); offset < 30 || log.LogStartOffset() < 20 && offset < 300; offset++ {
-		handle(share.OpWrite, busy, share.State{Batches: []share.Batch{{First: offset, Last: offset, State: share.Acknowledged}}})
+		handle(share.OpWrite, busy, share.State{Batches: []share.StateBatch{{First: offset, Last: offset, State: share.Acknowledged}}})
 		accepted.Store(offset + 1)
 	}
 	if accepted.Store(0); log.LogStartOffset() < 20 {

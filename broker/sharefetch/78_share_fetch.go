@@ -10,9 +10,8 @@ import (
 	"kaas/broker/purgatory"
 	"kaas/broker/served"
 	"kaas/codec"
+	"kaas/coord/share"
 	"kaas/internal/base/millis"
-	"kaas/internal/share/sharepartition"
-	"kaas/internal/share/sharesession"
 )
 
 // ShareFetch (key 78), v1 to v2.
@@ -67,14 +66,14 @@ func (s *Server) handleFetch(request *codec.Request) {
 			"A request that renews locks must set MaxBytes, MinBytes, MaxRecords and MaxWaitMs to 0.")
 		return
 	}
-	if o.epoch == sharesession.OpenEpoch && len(o.acks) > 0 {
+	if o.epoch == share.OpenEpoch && len(o.acks) > 0 {
 		refuse(request, kerr.InvalidRequest, "The first request of a share session cannot acknowledge records.")
 		return
 	}
 	if !o.applySession(&change) {
 		return
 	}
-	if o.renews || o.epoch == sharesession.CloseEpoch {
+	if o.renews || o.epoch == share.CloseEpoch {
 		o.acknowledge(o.closeOrRespond)
 		return
 	}
@@ -82,20 +81,20 @@ func (s *Server) handleFetch(request *codec.Request) {
 }
 
 // readPartitions fills o.acks, and returns the change to the session.
-func (o *operation) readPartitions(m *kmsg.ShareFetchRequest) sharesession.Request {
-	change := sharesession.Request{Interrupt: o.interrupt}
+func (o *operation) readPartitions(m *kmsg.ShareFetchRequest) share.SessionRequest {
+	change := share.SessionRequest{Interrupt: o.interrupt}
 	acknowledges := false
 	for _, topic := range m.Topics {
 		for _, partition := range topic.Partitions {
 			var p item
 			p.TopicID, p.Index = topic.TopicID, partition.Partition
 			for _, a := range partition.AcknowledgementBatches {
-				ack := sharepartition.Ack{First: a.FirstOffset, Last: a.LastOffset, Types: a.AcknowledgeTypes}
+				ack := share.Ack{First: a.FirstOffset, Last: a.LastOffset, Types: a.AcknowledgeTypes}
 				p.acks = append(p.acks, ack)
 				acknowledges = true
 			}
 			o.acks = append(o.acks, p)
-			change.Add = append(change.Add, p.Partition)
+			change.Add = append(change.Add, p.TopicPartition)
 		}
 	}
 	if !acknowledges {
@@ -103,7 +102,7 @@ func (o *operation) readPartitions(m *kmsg.ShareFetchRequest) sharesession.Reque
 	}
 	for _, topic := range m.ForgottenTopicsData {
 		for _, index := range topic.Partitions {
-			change.Forget = append(change.Forget, sharesession.Partition{TopicID: topic.TopicID, Index: index})
+			change.Forget = append(change.Forget, share.TopicPartition{TopicID: topic.TopicID, Index: index})
 		}
 	}
 	return change
@@ -112,7 +111,7 @@ func (o *operation) readPartitions(m *kmsg.ShareFetchRequest) sharesession.Reque
 // readLimits takes what the request asks for, within the broker's limits, the quota and copyBytes.
 func (o *operation) readLimits(m *kmsg.ShareFetchRequest, copyBytes int) {
 	o.renews = m.IsRenewAck
-	o.wants = sharepartition.Fetch{
+	o.wants = share.Fetch{
 		OnlyCopies:  o.request.Session.ClientSoftwareName == codec.CommandsClientName,
 		Member:      o.key.Member,
 		MaxRecords:  m.MaxRecords,
@@ -133,7 +132,7 @@ func (o *operation) beginFetch() {
 	defer o.recoverPanic(o.request, o.request.Guard())
 	o.fetches = make([]item, len(o.entries))
 	for i := range o.fetches {
-		o.fetches[i].Entry = o.entries[(i+int(o.epoch))%len(o.entries)]
+		o.fetches[i].SessionEntry = o.entries[(i+int(o.epoch))%len(o.entries)]
 	}
 	o.resolve(o.fetches)
 	o.urgent = o.isFull() ||

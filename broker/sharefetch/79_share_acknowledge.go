@@ -5,8 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
-	"kaas/internal/share/sharepartition"
-	"kaas/internal/share/sharesession"
+	"kaas/coord/share"
 )
 
 // ShareAcknowledge (key 79), v1 to v2.
@@ -40,11 +39,11 @@ func (s *Server) handleAcknowledge(request *codec.Request) {
 	if o == nil {
 		return
 	}
-	if o.epoch == sharesession.OpenEpoch {
+	if o.epoch == share.OpenEpoch {
 		refuse(request, kerr.InvalidShareSessionEpoch, "Only a ShareFetch opens a share session.")
 		return
 	}
-	if !o.applySession(&sharesession.Request{}) {
+	if !o.applySession(&share.SessionRequest{}) {
 		return
 	}
 	o.renews = m.IsRenewAck
@@ -53,7 +52,7 @@ func (s *Server) handleAcknowledge(request *codec.Request) {
 			var p item
 			p.TopicID, p.Index = topic.TopicID, partition.Partition
 			for _, a := range partition.AcknowledgementBatches {
-				ack := sharepartition.Ack{First: a.FirstOffset, Last: a.LastOffset, Types: a.AcknowledgeTypes}
+				ack := share.Ack{First: a.FirstOffset, Last: a.LastOffset, Types: a.AcknowledgeTypes}
 				p.acks = append(p.acks, ack)
 			}
 			o.acks = append(o.acks, p)

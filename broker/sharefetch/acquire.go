@@ -13,7 +13,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord/share"
 	"kaas/internal/base/millis"
-	"kaas/internal/share/sharepartition"
 	"kaas/logstore"
 	"kaas/logstore/remotelog"
 )
@@ -348,7 +347,7 @@ func (o *operation) bringIntoMemory(p *item, blocking bool) error {
 
 // foundBatches are the batches of one read.
 type foundBatches struct {
-	batches []sharepartition.LogBatch
+	batches []share.LogBatch
 	// ends has the position after each batch, in bytes.
 	ends    []int
 	aborted []logstore.AbortedTxn
@@ -365,7 +364,7 @@ func (f *foundBatches) walk(log *logstore.Partition, slice *logstore.Slice, plan
 	})
 	end := 0
 	err = log.Reader().EachHeader(slice, noWait, func(h batch.View) bool {
-		b := sharepartition.LogBatch{First: h.BaseOffset(), Last: h.LastOffset()}
+		b := share.LogBatch{First: h.BaseOffset(), Last: h.LastOffset()}
 		b.Aborted = h.IsTransactional() && !h.IsControl() && f.isAborted(h.ProducerID(), b.First)
 		if end == 0 && b.First > plan.offset { // compaction has removed the records in between
 			plan.horizon += b.First - plan.offset
@@ -402,7 +401,7 @@ func (f *foundBatches) byteRange(first, last int64) (from, to int) {
 }
 
 // lockRecords acquires records among the batches for a fetch. It may return none.
-func (sp *sharePartition) lockRecords(o *operation, offset int64, found *foundBatches) (acquired []share.Batch) {
+func (sp *sharePartition) lockRecords(o *operation, offset int64, found *foundBatches) (acquired []share.StateBatch) {
 	n := len(found.batches)
 	if n == 0 {
 		return nil
@@ -416,7 +415,7 @@ func (sp *sharePartition) lockRecords(o *operation, offset int64, found *foundBa
 		return nil
 	}
 	nowMs := sp.usedMs
-	sp.apply(func(m *sharepartition.Partition) { acquired = m.Acquire(nil, &wants, nowMs) })
+	sp.apply(func(m *share.Partition) { acquired = m.Acquire(nil, &wants, nowMs) })
 	records := found.batches[n-1].Last - found.batches[0].First + 1
 	sp.recordBytes = int64(found.ends[n-1])/records + 1
 	sp.batchBytes = int64(found.ends[0])

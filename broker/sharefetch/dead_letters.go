@@ -13,11 +13,10 @@ import (
 	"kaas/broker/errcode"
 	"kaas/broker/served"
 	"kaas/cluster/assignment"
+	"kaas/coord/share"
 	"kaas/internal/base/schematopic"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
-	"kaas/internal/share/deadletter"
-	"kaas/internal/share/sharepartition"
 	"kaas/logstore"
 	"kaas/logstore/remotelog"
 	"kaas/meta"
@@ -59,7 +58,7 @@ func (sp *sharePartition) writeDeadLetters() {
 		finished, rest := sp.writeDeadLetterBatch(letters)
 		sp.mu.Lock()
 		for _, letter := range finished {
-			sp.apply(func(m *sharepartition.Partition) { m.DeadLettered(letter.First, letter.Last) })
+			sp.apply(func(m *share.Partition) { m.DeadLettered(letter.First, letter.Last) })
 		}
 		sp.letters = append(rest, sp.letters[taken:]...)
 		more = len(sp.letters) > 0 && !sp.dropped.Load() && sp.server.ctx.Err() == nil
@@ -68,7 +67,7 @@ func (sp *sharePartition) writeDeadLetters() {
 }
 
 // writeDeadLetterBatch writes as many letters as fit one batch. It tries until that succeeds.
-func (sp *sharePartition) writeDeadLetterBatch(letters []sharepartition.DeadLetter) (finished, rest []sharepartition.DeadLetter) {
+func (sp *sharePartition) writeDeadLetterBatch(letters []share.DeadLetter) (finished, rest []share.DeadLetter) {
 	s := sp.server
 	backoff := clock.Backoff{First: deadLetterBackoff, Max: deadLetterMaxBackoff}
 	for {
@@ -92,7 +91,7 @@ func (sp *sharePartition) writeDeadLetterBatch(letters []sharepartition.DeadLett
 	}
 }
 
-func countRecords(letters []sharepartition.DeadLetter) (n int64) {
+func countRecords(letters []share.DeadLetter) (n int64) {
 	for _, letter := range letters {
 		n += letter.Last - letter.First + 1
 	}
@@ -100,21 +99,21 @@ func countRecords(letters []sharepartition.DeadLetter) (n int64) {
 }
 
 // tryDeadLetterBatch is one attempt of writeDeadLetterBatch.
-func (sp *sharePartition) tryDeadLetterBatch(letters []sharepartition.DeadLetter, settings *config.ShareDelivery) (deadletter.Batch, error) {
+func (sp *sharePartition) tryDeadLetterBatch(letters []share.DeadLetter, settings *config.ShareDelivery) (share.DeadLetterBatch, error) {
 	s := sp.server
 	select {
 	case s.deadLetterSlots <- struct{}{}:
 		defer func() { <-s.deadLetterSlots }()
 	case <-s.ctx.Done():
-		return deadletter.Batch{}, s.ctx.Err()
+		return share.DeadLetterBatch{}, s.ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, deadLetterTimeout)
 	defer cancel()
 	topic, err := s.deadLetterTopic(ctx, settings.DeadLetterTopic)
 	if err != nil {
-		return deadletter.Batch{}, err
+		return share.DeadLetterBatch{}, err
 	}
-	source := deadletter.Source{Group: sp.key.Group, Topic: sp.partition.TopicName, Partition: sp.key.Partition}
+	source := share.DeadLetterSource{Group: sp.key.Group, Topic: sp.partition.TopicName, Partition: sp.key.Partition}
 	var readErr error
 	if settings.DeadLetterCopyRecord {
 		source.Read = func(offset int64) (batches []byte) {
@@ -127,14 +126,14 @@ func (sp *sharePartition) tryDeadLetterBatch(letters []sharepartition.DeadLetter
 	maxBytes := min(int(topic.Config.MaxMessageBytes), limits.PeerMessageBytes-deadLetterHeaderBytes)
 	encoded, err := source.Encode(letters, maxBytes, s.Clock().UnixMilli())
 	if err != nil {
-		return deadletter.Batch{}, err
+		return share.DeadLetterBatch{}, err
 	}
 	if readErr != nil {
-		return deadletter.Batch{}, fmt.Errorf("reading the records: %w", readErr)
+		return share.DeadLetterBatch{}, fmt.Errorf("reading the records: %w", readErr)
 	}
 	index := sp.key.Partition % int32(len(topic.Partitions))
 	if err := s.sendDeadLetters(ctx, topic.ID, index, encoded.Bytes); err != nil {
-		return deadletter.Batch{}, fmt.Errorf("topic %q: %w", topic.Name, err)
+		return share.DeadLetterBatch{}, fmt.Errorf("topic %q: %w", topic.Name, err)
 	}
 	if encoded.Uncopied > 0 {
 		sp.warn("dead letters lack their keys and values, which their topic has deleted",
@@ -177,7 +176,7 @@ func (s *Server) deadLetterTopic(ctx context.Context, name string) (*served.Topi
 	if listed && topic == nil {
 		return nil, fmt.Errorf("topic %q: %w", name, kerr.LeaderNotAvailable)
 	}
-	target := deadletter.Target{
+	target := share.DeadLetterTarget{
 		Name:    name,
 		Exists:  topic != nil,
 		Enabled: topic != nil && topic.Config.DeadLetterQueueEnable,
@@ -189,7 +188,7 @@ func (s *Server) deadLetterTopic(ctx context.Context, name string) (*served.Topi
 	if err := meta.ValidateTopicName(name); err != nil {
 		return nil, err
 	}
-	err := s.TopicCreator.EnsureTopic(ctx, name, -1, deadletter.TopicConfig())
+	err := s.TopicCreator.EnsureTopic(ctx, name, -1, share.DeadLetterTopicConfig())
 	topic = s.Catalog.Topic(name)
 	if topic != nil { // somebody else may have created it, with another configuration
 		target.Exists, target.Enabled = true, topic.Config.DeadLetterQueueEnable

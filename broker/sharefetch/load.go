@@ -7,7 +7,6 @@ import (
 
 	"kaas/coord/share"
 	"kaas/internal/limits"
-	"kaas/internal/share/sharepartition"
 )
 
 // load reads the stored state. The read also fences the writes of earlier leaders. Every path ends in
@@ -21,7 +20,7 @@ func (sp *sharePartition) load() {
 			sp.loadFailed(err)
 		case stored.StartOffset == share.NoOffset:
 			sp.resetOffset(stored)
-		case sharepartition.Rewound(stored, end):
+		case share.Rewound(stored, end):
 			sp.rewind(stored, end)
 		case !s.mayLoad(len(stored.Batches)):
 			sp.drop(s.refuseForMemory(sp.key.Group, sp.partition))
@@ -91,7 +90,7 @@ func (sp *sharePartition) startAt(stored share.State, offset int64) {
 }
 
 func (sp *sharePartition) loadFailed(err *kerr.Error) {
-	answer, _ := sharepartition.StoreError(err) // stale or not, it is dropped
+	answer, _ := share.StoreError(err) // stale or not, it is dropped
 	code := kerr.TypedErrorForCode(answer.Code)
 	if code == kerr.CoordinatorNotAvailable {
 		code = kerr.OffsetNotAvailable // the Java consumer throws on the former, and retries this
@@ -111,11 +110,11 @@ func (sp *sharePartition) loaded(stored share.State) {
 		sp.mu.Unlock()
 		return
 	}
-	var repairID sharepartition.WriteID
+	var repairID share.WriteID
 	var repair share.State
-	sp.machine = new(sharepartition.Partition)
-	alive := sp.apply(func(m *sharepartition.Partition) {
-		*m = *sharepartition.New(machineConfig(&settings), stored, sp.partition.Log.LogEndOffset())
+	sp.machine = new(share.Partition)
+	alive := sp.apply(func(m *share.Partition) {
+		*m = *share.NewPartition(machineConfig(&settings), stored, sp.partition.Log.LogEndOffset())
 		repairID, repair = m.TakeWrite()
 	})
 	if !alive {
@@ -141,7 +140,7 @@ func (sp *sharePartition) loaded(stored share.State) {
 
 // writeRepair repeats the write that frees offsets beyond the log's end until it is committed. Nobody
 // else would, and a later load would skip the records that have taken those offsets.
-func (sp *sharePartition) writeRepair(id sharepartition.WriteID, repair share.State) {
+func (sp *sharePartition) writeRepair(id share.WriteID, repair share.State) {
 	s := sp.server
 	s.states.Write(sp.key, repair, func(err *kerr.Error) {
 		if err != kerr.CoordinatorNotAvailable || sp.dropped.Load() || s.Purgatory.Stopping() {

@@ -3,7 +3,7 @@ package sharefetch
 import (
 	"sync/atomic"
 
-	"kaas/internal/share/sharepartition"
+	"kaas/coord/share"
 	"kaas/obs"
 )
 
@@ -17,14 +17,14 @@ type counters struct {
 }
 
 var ackNames = [...]string{
-	sharepartition.Gap:     "gap",
-	sharepartition.Accept:  "accept",
-	sharepartition.Release: "release",
-	sharepartition.Reject:  "reject",
-	sharepartition.Renew:   "renew",
+	share.Gap:     "gap",
+	share.Accept:  "accept",
+	share.Release: "release",
+	share.Reject:  "reject",
+	share.Renew:   "renew",
 }
 
-func (c *counters) countAcks(acks []sharepartition.Ack) {
+func (c *counters) countAcks(acks []share.Ack) {
 	var counts [len(ackNames)]int64
 	for _, a := range acks {
 		each := int64(1)

@@ -20,8 +20,6 @@ import (
 	"kaas/coord/share"
 	"kaas/internal/bufpool"
 	"kaas/internal/delay"
-	"kaas/internal/share/sharepartition"
-	"kaas/internal/share/sharesession"
 	"kaas/logstore"
 	"kaas/meta/config"
 )
@@ -48,12 +46,12 @@ type operation struct {
 	server  *Server
 	request *codec.Request
 	conn    Conn
-	key     sharesession.Key
+	key     share.SessionKey
 	epoch   int32
 	renews  bool
 	config  config.ShareDelivery
-	session *sharesession.Session
-	entries []sharesession.Entry
+	session *share.Session
+	entries []share.SessionEntry
 	reply   fetchreply.Writer
 
 	// acks are the partitions that the request names, if it acknowledges anything.
@@ -66,7 +64,7 @@ type operation struct {
 	// fetches are the partitions of the session.
 	fetches []item
 	// wants.MaxRecords and maxBytes go down as records are acquired.
-	wants              sharepartition.Fetch
+	wants              share.Fetch
 	minBytes, maxBytes int
 	maxWait            time.Duration
 	// partitionBytes is each partition's part of maxBytes.
@@ -92,13 +90,13 @@ type operation struct {
 
 // item is one partition of a request with its result.
 type item struct {
-	sharesession.Entry
+	share.SessionEntry
 	// partition is nil if the lookup has failed. code is the error of the lookup or of the fetch.
 	partition *served.Partition
 	code      *kerr.Error
 
-	acks   []sharepartition.Ack
-	ackErr *sharepartition.Error
+	acks   []share.Ack
+	ackErr *share.PartitionError
 
 	share *sharePartition
 	// waiter is the place in share.waiters.
@@ -107,7 +105,7 @@ type item struct {
 	examined bool
 	// offset is that of the last read.
 	offset   int64
-	acquired []share.Batch
+	acquired []share.StateBatch
 	slice    logstore.Slice
 	// copied has the bytes of slice if they are from a network volume.
 	copied *bufpool.Buf
@@ -138,7 +136,7 @@ func (s *Server) begin(request *codec.Request, group, member *string, epoch int3
 		server:  s,
 		request: request,
 		conn:    request.Session.Context.(Conn),
-		key:     sharesession.Key{Group: *group, Member: *member},
+		key:     share.SessionKey{Group: *group, Member: *member},
 		epoch:   epoch,
 		config:  s.groupConfig(*group),
 	}
@@ -168,9 +166,9 @@ func refusal(key, code int16, message *string, throttleMs int32) kmsg.Response {
 }
 
 // applySession opens, continues or closes the share session. It returns false if it has refused the request.
-func (o *operation) applySession(change *sharesession.Request) bool {
+func (o *operation) applySession(change *share.SessionRequest) bool {
 	s, request := o.server, o.request
-	change.Key, change.Epoch, change.Connection = o.key, o.epoch, request.Session.ID
+	change.SessionKey, change.Epoch, change.Connection = o.key, o.epoch, request.Session.ID
 	var code *kerr.Error
 	o.session, o.entries, code = s.sessions.Apply(change)
 	switch {
@@ -184,7 +182,7 @@ func (o *operation) applySession(change *sharesession.Request) bool {
 		})
 	case code != nil:
 		refuse(request, code, "")
-	case o.epoch == sharesession.OpenEpoch:
+	case o.epoch == share.OpenEpoch:
 		state := o.conn.ShareState()
 		state.lastGroup.Store(new(o.key.Group))
 		if o.conn.Closed() { // a large request runs off the event loop, and may have missed the close
@@ -220,17 +218,17 @@ func (o *operation) acknowledge(next func()) {
 	// Of a partition that is named twice, the last entry counts.
 	slices.Reverse(o.acks)
 	slices.SortStableFunc(o.acks, func(a, b item) int { return compareItems(&a, &b) })
-	o.acks = slices.CompactFunc(o.acks, func(a, b item) bool { return a.Partition == b.Partition })
+	o.acks = slices.CompactFunc(o.acks, func(a, b item) bool { return a.TopicPartition == b.TopicPartition })
 	o.resolve(o.acks)
 	s, applied := o.server, false
 	done := o.countDown(len(o.acks)+1, next)
 	for i := range o.acks {
 		p := &o.acks[i]
 		if p.code != kerr.UnknownTopicID {
-			p.ackErr = sharepartition.CheckAcks(p.acks, o.renews)
+			p.ackErr = share.CheckAcks(p.acks, o.renews)
 		}
 		if p.ackErr == nil && p.code != nil {
-			p.ackErr = &sharepartition.Error{Code: p.code.Code}
+			p.ackErr = &share.PartitionError{Code: p.code.Code}
 		}
 		p.code = nil
 		if p.ackErr != nil || len(p.acks) == 0 {
@@ -244,7 +242,7 @@ func (o *operation) acknowledge(next func()) {
 			done()
 			continue
 		}
-		sp.acknowledge(o.key.Member, &o.config, p.acks, func(err *sharepartition.Error) {
+		sp.acknowledge(o.key.Member, &o.config, p.acks, func(err *share.PartitionError) {
 			p.ackErr = err
 			if err == nil {
 				s.counters.countAcks(p.acks)
@@ -271,7 +269,7 @@ func (o *operation) countDown(n int, next func()) func() {
 // closeOrRespond ends a request that fetches nothing. The response to the last request of a session
 // waits for the release of its locks, so that the records are available when the consumer has closed.
 func (o *operation) closeOrRespond() {
-	if o.epoch != sharesession.CloseEpoch {
+	if o.epoch != share.CloseEpoch {
 		o.respond()
 		return
 	}

@@ -14,7 +14,6 @@ import (
 	"kaas/internal/base/millis"
 	"kaas/internal/contain"
 	"kaas/internal/delay"
-	"kaas/internal/share/sharepartition"
 	"kaas/logstore"
 	"kaas/meta/config"
 )
@@ -35,7 +34,7 @@ type sharePartition struct {
 	mu sync.Mutex
 	// machine is nil until the state is loaded.
 	// +checklocks:mu
-	machine *sharepartition.Partition
+	machine *share.Partition
 	// machineBytes and offsets are its part of the server's usage.
 	// +checklocks:mu
 	machineBytes, offsets int64
@@ -62,7 +61,7 @@ type sharePartition struct {
 	writes int
 	// letters are the dead letters that are not written yet. A goroutine runs while there are any.
 	// +checklocks:mu
-	letters []sharepartition.DeadLetter
+	letters []share.DeadLetter
 	// +checklocks:mu
 	timer *time.Timer
 	// timerMs is when the timer fires, or 0 if it is not set.
@@ -76,8 +75,8 @@ type sharePartition struct {
 	retiring bool
 }
 
-func machineConfig(c *config.ShareDelivery) sharepartition.Config {
-	return sharepartition.Config{
+func machineConfig(c *config.ShareDelivery) share.GroupConfig {
+	return share.GroupConfig{
 		LockDurationMs:     int64(c.RecordLockDurationMs),
 		DeliveryCountLimit: int16(c.DeliveryCountLimit),
 		MaxRecordLocks:     int(c.PartitionMaxRecordLocks),
@@ -112,7 +111,7 @@ func (sp *sharePartition) use(c *config.ShareDelivery) bool {
 // the next fetch loads again. It returns false if the share partition is dropped.
 //
 // +checklocks:sp.mu
-func (sp *sharePartition) apply(change func(*sharepartition.Partition)) bool {
+func (sp *sharePartition) apply(change func(*share.Partition)) bool {
 	if sp.dropped.Load() {
 		return false
 	}
@@ -126,7 +125,7 @@ func (sp *sharePartition) apply(change func(*sharepartition.Partition)) bool {
 }
 
 // runRecovering logs a panic of change, and returns it as an error.
-func (sp *sharePartition) runRecovering(m *sharepartition.Partition, change func(*sharepartition.Partition)) (err error) {
+func (sp *sharePartition) runRecovering(m *share.Partition, change func(*share.Partition)) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = contain.Request.Recovered(sp.server.Logger, cause,
@@ -139,22 +138,22 @@ func (sp *sharePartition) runRecovering(m *sharepartition.Partition, change func
 }
 
 // errNoLocks is Kafka's error for acknowledgements of a share partition that is not in memory.
-var errNoLocks = &sharepartition.Error{
+var errNoLocks = &share.PartitionError{
 	Code:    kerr.UnknownTopicOrPartition.Code,
 	Message: "This broker has no locks of the group on the partition. The records will be delivered again.",
 }
 
 // acknowledge calls done once the acknowledgements are committed or refused.
-func (sp *sharePartition) acknowledge(member string, c *config.ShareDelivery, acks []sharepartition.Ack, done func(*sharepartition.Error)) {
+func (sp *sharePartition) acknowledge(member string, c *config.ShareDelivery, acks []share.Ack, done func(*share.PartitionError)) {
 	sp.mu.Lock()
 	if !sp.use(c) {
 		sp.mu.Unlock()
 		done(errNoLocks)
 		return
 	}
-	var id sharepartition.WriteID
+	var id share.WriteID
 	err, nowMs := errNoLocks, sp.usedMs
-	sp.apply(func(m *sharepartition.Partition) { id, err = m.Acknowledge(member, acks, nowMs) })
+	sp.apply(func(m *share.Partition) { id, err = m.Acknowledge(member, acks, nowMs) })
 	if id == 0 {
 		sp.flushAndUnlock(nil)
 		done(err)
@@ -167,22 +166,22 @@ func (sp *sharePartition) acknowledge(member string, c *config.ShareDelivery, ac
 // After a failure the locks expire.
 func (sp *sharePartition) release(member string, done func()) {
 	sp.mu.Lock()
-	var id sharepartition.WriteID
+	var id share.WriteID
 	if sp.machine != nil {
-		sp.apply(func(m *sharepartition.Partition) { id = m.ReleaseMember(member) })
+		sp.apply(func(m *share.Partition) { id = m.ReleaseMember(member) })
 	}
 	if id == 0 {
 		sp.mu.Unlock()
 		done()
 		return
 	}
-	sp.flushAndUnlock(func(*sharepartition.Error) { done() })
+	sp.flushAndUnlock(func(*share.PartitionError) { done() })
 }
 
 // moveLogStart gives up the records that retention or DeleteRecords has removed.
 func (sp *sharePartition) moveLogStart() {
 	sp.mu.Lock()
-	sp.apply(func(m *sharepartition.Partition) { m.MoveLogStart(sp.partition.Log.LogStartOffset()) })
+	sp.apply(func(m *share.Partition) { m.MoveLogStart(sp.partition.Log.LogStartOffset()) })
 	sp.flushAndUnlock(nil)
 }
 
@@ -191,11 +190,11 @@ func (sp *sharePartition) moveLogStart() {
 // must be nil if the change has made none.
 //
 // +checklocksrelease:sp.mu
-func (sp *sharePartition) flushAndUnlock(done func(*sharepartition.Error)) {
-	var id sharepartition.WriteID
+func (sp *sharePartition) flushAndUnlock(done func(*share.PartitionError)) {
+	var id share.WriteID
 	var change share.State
-	var letters []sharepartition.DeadLetter
-	alive := sp.apply(func(m *sharepartition.Partition) {
+	var letters []share.DeadLetter
+	alive := sp.apply(func(m *share.Partition) {
 		id, change = m.TakeWrite()
 		letters = m.TakeDeadLetters()
 	})
@@ -226,16 +225,16 @@ func (sp *sharePartition) flushAndUnlock(done func(*sharepartition.Error)) {
 }
 
 // written tells the machine, and then done if that is set, the outcome of a write.
-func (sp *sharePartition) written(id sharepartition.WriteID, err *kerr.Error, done func(*sharepartition.Error)) {
-	var answer *sharepartition.Error
+func (sp *sharePartition) written(id share.WriteID, err *kerr.Error, done func(*share.PartitionError)) {
+	var answer *share.PartitionError
 	stale := false
 	if err != nil {
-		answer, stale = sharepartition.StoreError(err)
+		answer, stale = share.StoreError(err)
 		sp.server.counters.failedWrites.Add(1)
 	}
 	sp.mu.Lock()
 	sp.writes--
-	sp.apply(func(m *sharepartition.Partition) { m.Written(id, err == nil) })
+	sp.apply(func(m *share.Partition) { m.Written(id, err == nil) })
 	if stale {
 		sp.dropAndUnlock(nil)
 	} else {
@@ -283,7 +282,7 @@ func (sp *sharePartition) onTimer() {
 	nowMs := s.nowMs()
 	sp.timerMs = 0
 	sp.machine.Config = machineConfig(&settings)
-	sp.apply(func(m *sharepartition.Partition) { s.counters.expired.Add(m.Expire(nowMs)) })
+	sp.apply(func(m *share.Partition) { s.counters.expired.Add(m.Expire(nowMs)) })
 	if _, locked := sp.machine.Deadline(); !locked && nowMs-sp.usedMs >= s.idleTime.Milliseconds() {
 		sp.retiring = true
 	}

@@ -12,7 +12,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord/share"
 	"kaas/internal/budget"
-	"kaas/internal/share/sharepartition"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
@@ -24,17 +23,17 @@ import (
 
 // heldStore keeps writes back while holding is set. Only the test's goroutine may cause writes.
 type heldStore struct {
-	share.Memory
+	share.MemoryStore
 	holding bool
 	held    []func()
 }
 
 func (s *heldStore) Write(key share.Key, change share.State, done func(*kerr.Error)) {
 	if s.holding {
-		s.held = append(s.held, func() { s.Memory.Write(key, change, done) })
+		s.held = append(s.held, func() { s.MemoryStore.Write(key, change, done) })
 		return
 	}
-	s.Memory.Write(key, change, done)
+	s.MemoryStore.Write(key, change, done)
 }
 
 // openSharePartition loads the group "g" at offset 0 of a log with one record.
@@ -98,14 +97,14 @@ func TestRetiringSharePartitionWaitsForItsWrite(t *testing.T) {
 	settings := sp.server.groupConfig("g")
 	sp.mu.Lock()
 	sp.use(&settings)
-	fetch := sharepartition.Fetch{Member: "a", MaxRecords: 1, BatchSize: 1, Batches: []sharepartition.LogBatch{{}}}
-	sp.apply(func(m *sharepartition.Partition) { m.Acquire(nil, &fetch, sp.server.nowMs()) })
+	fetch := share.Fetch{Member: "a", MaxRecords: 1, BatchSize: 1, Batches: []share.LogBatch{{}}}
+	sp.apply(func(m *share.Partition) { m.Acquire(nil, &fetch, sp.server.nowMs()) })
 	sp.mu.Unlock()
 
 	store.holding = true
 	result := errNoLocks
-	accept := []sharepartition.Ack{{Types: []int8{sharepartition.Accept}}}
-	sp.acknowledge("a", &settings, accept, func(err *sharepartition.Error) { result = err })
+	accept := []share.Ack{{Types: []int8{share.Accept}}}
+	sp.acknowledge("a", &settings, accept, func(err *share.PartitionError) { result = err })
 	sp.retire()
 	if len(store.held) != 1 || len(sp.server.table.all()) != 1 {
 		t.Fatalf("it has left with %d writes in flight, which a load would miss", len(store.held))

@@ -9,7 +9,7 @@ import (
 	"kaas/auth/quota"
 	"kaas/broker/fetchreply"
 	"kaas/codec"
-	"kaas/internal/share/sharesession"
+	"kaas/coord/share"
 )
 
 // acquiredRangeBytes is the encoded size of a range of acquired records.
@@ -64,18 +64,18 @@ func (o *operation) respond() {
 // that were examined. Later ones have those with records, with an error, or with an error in the last one.
 func (o *operation) responseItems() []*item {
 	var items []*item
-	var reports []sharesession.Entry
+	var reports []share.SessionEntry
 	for i := range o.fetches {
 		p := &o.fetches[i]
 		failed := p.code != nil
 		switch {
 		case !failed && !p.examined:
-		case o.epoch == sharesession.OpenEpoch:
+		case o.epoch == share.OpenEpoch:
 			items = append(items, p)
 		case failed || p.Report || len(p.acquired) > 0:
 			items = append(items, p)
 			if p.Report != failed {
-				reports = append(reports, sharesession.Entry{Partition: p.Partition, Report: failed})
+				reports = append(reports, share.SessionEntry{TopicPartition: p.TopicPartition, Report: failed})
 			}
 		}
 	}

@@ -31,7 +31,6 @@ import (
 	"kaas/internal/budget"
 	"kaas/internal/delay"
 	"kaas/internal/limits"
-	"kaas/internal/share/sharesession"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -114,7 +113,7 @@ type Server struct {
 	Options
 	// states is the share coordinator, or the way to it.
 	states   share.Store
-	sessions sharesession.Cache
+	sessions share.SessionCache
 	table    table
 	usage    usage
 	counters counters
@@ -175,7 +174,7 @@ func (s *Server) Disconnect(connectionID uint64, state *ConnState) {
 	}
 	go func() { // the sessions may have very many partitions
 		groups := map[string]bool{*last: true}
-		s.sessions.Disconnect(connectionID, func(key sharesession.Key, entries []sharesession.Entry) {
+		s.sessions.Disconnect(connectionID, func(key share.SessionKey, entries []share.SessionEntry) {
 			groups[key.Group] = true
 			s.releaseLocks(key, entries, func() {})
 		})
@@ -191,9 +190,9 @@ func (s *Server) Disconnect(connectionID uint64, state *ConnState) {
 }
 
 // releaseLocks gives up the locks of a session that has ended. It calls done once for each entry.
-func (s *Server) releaseLocks(key sharesession.Key, entries []sharesession.Entry, done func()) {
+func (s *Server) releaseLocks(key share.SessionKey, entries []share.SessionEntry, done func()) {
 	for _, e := range entries {
-		if sp := s.table.find(key.Group, e.Partition); sp != nil {
+		if sp := s.table.find(key.Group, e.TopicPartition); sp != nil {
 			sp.release(key.Member, done)
 		} else {
 			done()

@@ -9,25 +9,24 @@ import (
 
 	"kaas/broker/served"
 	"kaas/coord/share"
-	"kaas/internal/share/sharesession"
 )
 
 // table has the share partitions that are in memory or being loaded.
 type table struct {
 	mu sync.Mutex
 	// +checklocks:mu
-	groups map[string]map[sharesession.Partition]*sharePartition
+	groups map[string]map[share.TopicPartition]*sharePartition
 }
 
-func partitionOf(key share.Key) sharesession.Partition {
-	return sharesession.Partition{TopicID: key.TopicID, Index: key.Partition}
+func partitionOf(key share.Key) share.TopicPartition {
+	return share.TopicPartition{TopicID: key.TopicID, Index: key.Partition}
 }
 
 func keyOf(group string, p *served.Partition) share.Key {
 	return share.Key{Group: group, TopicID: p.TopicID, Partition: p.Index}
 }
 
-func (t *table) find(group string, p sharesession.Partition) *sharePartition {
+func (t *table) find(group string, p share.TopicPartition) *sharePartition {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.groups[group][p]
@@ -61,10 +60,10 @@ func (t *table) findOrAdd(key share.Key, create func() *sharePartition) (sp *sha
 		return nil, false
 	}
 	if t.groups == nil {
-		t.groups = map[string]map[sharesession.Partition]*sharePartition{}
+		t.groups = map[string]map[share.TopicPartition]*sharePartition{}
 	}
 	if t.groups[key.Group] == nil {
-		t.groups[key.Group] = map[sharesession.Partition]*sharePartition{}
+		t.groups[key.Group] = map[share.TopicPartition]*sharePartition{}
 	}
 	t.groups[key.Group][partitionOf(key)] = sp
 	return sp, true

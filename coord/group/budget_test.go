@@ -45,7 +45,7 @@ func newBudgetWorld(t *testing.T, limitBytes int64) *budgetWorld {
 	}
 	w.config.InitialRebalanceDelayMs, w.config.Streams.InitialRebalanceDelayMs = 0, 0
 	w.config.Share.AssignmentIntervalMs = 0
-	w.config.Share.State = func() share.Store { return &share.Memory{} }
+	w.config.Share.State = func() share.Store { return &share.MemoryStore{} }
 	w.config.Share.Post = func(_ string, event func(*Machine, *coord.Turn)) {
 		w.posted = append(w.posted, event)
 	}
@@ -371,7 +371,7 @@ func TestLoadAfterAForwardStepOnlyShortensRetention(t *testing.T) {
 }
 
 // fullStore is a share coordinator without memory for new share partitions.
-type fullStore struct{ share.Memory }
+type fullStore struct{ share.MemoryStore }
 
 func (*fullStore) Initialize(_ share.Key, _ int32, _ int64, done func(*kerr.Error)) {
 	done(kerr.GroupMaxSizeReached)

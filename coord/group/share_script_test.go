@@ -18,7 +18,7 @@ import (
 
 // slowStore is a share coordinator whose calls wait until the test runs them.
 type slowStore struct {
-	share.Memory
+	share.MemoryStore
 	calls  []slowCall
 	posted []func(*Machine, *coord.Turn)
 }
@@ -38,11 +38,11 @@ func newSlowStore(config *Config) *slowStore {
 }
 
 func (s *slowStore) Initialize(key share.Key, epoch int32, offset int64, done func(*kerr.Error)) {
-	s.calls = append(s.calls, slowCall{key, fmt.Sprintf("initialize epoch=%d offset=%d", epoch, offset), func(done func(*kerr.Error)) { s.Memory.Initialize(key, epoch, offset, done) }, done})
+	s.calls = append(s.calls, slowCall{key, fmt.Sprintf("initialize epoch=%d offset=%d", epoch, offset), func(done func(*kerr.Error)) { s.MemoryStore.Initialize(key, epoch, offset, done) }, done})
 }
 
 func (s *slowStore) Delete(key share.Key, done func(*kerr.Error)) {
-	s.calls = append(s.calls, slowCall{key, "delete", func(done func(*kerr.Error)) { s.Memory.Delete(key, done) }, done})
+	s.calls = append(s.calls, slowCall{key, "delete", func(done func(*kerr.Error)) { s.MemoryStore.Delete(key, done) }, done})
 }
 
 func (s *slowStore) next() slowCall {

@@ -17,14 +17,14 @@ import (
 // Not parallel: it measures the heap.
 func TestFullShareRefusesOnlyNewSharePartitions(t *testing.T) {
 	share, log := budget.NewShare("groups", 1<<20), coordtest.NewLog()
-	steps, err := coord.NewSteps(NewMachine(Config{
+	steps, err := coord.NewSteps(NewMachine(MachineConfig{
 		UpdatesPerSnapshot: 10, PruneIntervalMs: 1000,
 		Memory: coord.NewLedger(share, slog.New(slog.DiscardHandler), ""),
 	}), log, 0, 0)
 	testutil.Must(t, err)
 	handle := func(op Op, partition int32) (refusal *kerr.Error) {
-		r := &Request{Op: op, Key: Key{Group: "workers", Partition: partition}}
-		r.State.Batches = []Batch{{First: 1, Last: 2, State: Acknowledged}}
+		r := &StateRequest{Op: op, Key: Key{Group: "workers", Partition: partition}}
+		r.State.Batches = []StateBatch{{First: 1, Last: 2, State: Acknowledged}}
 		testutil.Must(t, steps.Turn(0, 0, func(m *Machine, turn *coord.Turn) {
 			m.Handle(turn, r, func(_ State, err *kerr.Error) { refusal = err })
 		}))

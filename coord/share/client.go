@@ -25,7 +25,7 @@ const (
 type Transport interface {
 	// Send brings a request to its coordinator, once. After COORDINATOR_NOT_AVAILABLE the request takes
 	// effect before all later ones for its key, or never.
-	Send(r *Request, done func(State, *kerr.Error))
+	Send(r *StateRequest, done func(State, *kerr.Error))
 	// Exists reports whether the cluster has the partition.
 	Exists(key Key) bool
 	// TellLeader has the partition's leader call Client.Replaced, if that is another broker.
@@ -57,7 +57,7 @@ type lane struct {
 }
 
 type call struct {
-	Request
+	StateRequest
 	client   *Client
 	deadline time.Time
 	retries  int
@@ -82,32 +82,32 @@ func (c *Client) Initialize(key Key, stateEpoch int32, startOffset int64, done f
 		done(kerr.UnknownTopicOrPartition)
 		return
 	}
-	c.begin(&call{Request: Request{Op: OpInitialize, Key: key, State: State{StateEpoch: stateEpoch, StartOffset: startOffset}}, done: done})
+	c.begin(&call{StateRequest: StateRequest{Op: OpInitialize, Key: key, State: State{StateEpoch: stateEpoch, StartOffset: startOffset}}, done: done})
 }
 
 // Read implements Store.
 func (c *Client) Read(key Key, leaderEpoch int32, done func(State, *kerr.Error)) {
-	c.begin(&call{Request: Request{Op: OpRead, Key: key, State: State{LeaderEpoch: leaderEpoch}}, answered: done})
+	c.begin(&call{StateRequest: StateRequest{Op: OpRead, Key: key, State: State{LeaderEpoch: leaderEpoch}}, answered: done})
 }
 
 // Write implements Store.
 func (c *Client) Write(key Key, change State, done func(*kerr.Error)) {
-	c.begin(&call{Request: Request{Op: OpWrite, Key: key, State: change}, done: done})
+	c.begin(&call{StateRequest: StateRequest{Op: OpWrite, Key: key, State: change}, done: done})
 }
 
 // Delete implements Store.
 func (c *Client) Delete(key Key, done func(*kerr.Error)) {
-	c.begin(&call{Request: Request{Op: OpDelete, Key: key}, done: done})
+	c.begin(&call{StateRequest: StateRequest{Op: OpDelete, Key: key}, done: done})
 }
 
 // Summary implements Store.
 func (c *Client) Summary(key Key, done func(State, *kerr.Error)) {
-	c.begin(&call{Request: Request{Op: OpSummary, Key: key}, answered: done})
+	c.begin(&call{StateRequest: StateRequest{Op: OpSummary, Key: key}, answered: done})
 }
 
 // Restore stores the state from a backup. A repeated call keeps what the group has done since.
 func (c *Client) Restore(key Key, state State, done func(*kerr.Error)) {
-	c.begin(&call{Request: Request{Op: OpRestore, Key: key, State: state}, done: done})
+	c.begin(&call{StateRequest: StateRequest{Op: OpRestore, Key: key, State: state}, done: done})
 }
 
 // Watch implements Store.
@@ -167,7 +167,7 @@ func (c *Client) leave(key Key) []*call {
 	return admitted
 }
 
-func (c *call) send() { c.client.transport.Send(&c.Request, c.receive) }
+func (c *call) send() { c.client.transport.Send(&c.StateRequest, c.receive) }
 
 func (c *call) receive(state State, err *kerr.Error) {
 	client := c.client

@@ -12,14 +12,14 @@ import (
 type manualTransport chan attempt
 
 type attempt struct {
-	Request
+	StateRequest
 	done func(State, *kerr.Error)
 }
 
-func (m manualTransport) Send(r *Request, done func(State, *kerr.Error)) { m <- attempt{*r, done} }
-func (manualTransport) Exists(key Key) bool                              { return key.Partition == 0 }
-func (manualTransport) TellLeader(_ Key, done func())                    { done() }
-func (manualTransport) ConfirmLeader(_ Key, _ int32, done func(bool))    { done(false) }
+func (m manualTransport) Send(r *StateRequest, done func(State, *kerr.Error)) { m <- attempt{*r, done} }
+func (manualTransport) Exists(key Key) bool                                   { return key.Partition == 0 }
+func (manualTransport) TellLeader(_ Key, done func())                         { done() }
+func (manualTransport) ConfirmLeader(_ Key, _ int32, done func(bool))         { done(false) }
 
 func TestReadWaitsForTheRetriesOfEarlierWrites(t *testing.T) {
 	t.Parallel()
@@ -72,7 +72,7 @@ func TestLeaderIsToldOfEachPossibleReplacement(t *testing.T) {
 
 type silentTransport struct{ Transport }
 
-func (silentTransport) Send(*Request, func(State, *kerr.Error)) {}
+func (silentTransport) Send(*StateRequest, func(State, *kerr.Error)) {}
 
 func TestSummariesLeaveRoomForWrites(t *testing.T) {
 	c, refused := NewClient(silentTransport{}, time.Minute), 0
@@ -86,7 +86,7 @@ func TestSummariesLeaveRoomForWrites(t *testing.T) {
 }
 
 func TestFromZeroKeepsExistingState(t *testing.T) {
-	var m Memory
+	var m MemoryStore
 	kept, added := Key{Partition: 0}, Key{Partition: 1}
 	m.Initialize(kept, 1, 7, func(*kerr.Error) {})
 	for key, want := range map[Key]int64{kept: 7, added: 0} {

@@ -12,11 +12,11 @@ import (
 	"kaas/obs"
 )
 
-// Config configures the Machine of one shard.
-type Config struct {
+// MachineConfig configures the Machine of one shard.
+type MachineConfig struct {
 	UpdatesPerSnapshot int32
 	PruneIntervalMs    int64
-	Log                Log
+	Log                ShardLog
 	// Deleted reports whether a topic is known to be deleted. One in the trash is not.
 	Deleted func(topicID [16]byte) bool
 	// Damage counts what a load could not read.
@@ -28,7 +28,7 @@ type Config struct {
 
 // Machine is the share coordinator of one partition of __share_group_state.
 type Machine struct {
-	config      Config
+	config      MachineConfig
 	entries     map[Key]*entry
 	mostEntries int
 	memory      *coord.Account
@@ -45,7 +45,7 @@ type Machine struct {
 }
 
 // NewMachine returns a machine without state. One that only replays needs no Config.
-func NewMachine(config Config) *Machine {
+func NewMachine(config MachineConfig) *Machine {
 	m := &Machine{config: config, entries: map[Key]*entry{}, memory: config.Memory.Open()}
 	m.timer.Fire = m.prune
 	return m
@@ -66,7 +66,7 @@ func (m *Machine) Unloaded(error) { m.memory.Close() }
 func ErrorCode(error) int16 { return kerr.CoordinatorNotAvailable.Code }
 
 // Handle serves a request. A read that is fenced gets the stored leader epoch with its error.
-func (m *Machine) Handle(t *coord.Turn, r *Request, done func(State, *kerr.Error)) {
+func (m *Machine) Handle(t *coord.Turn, r *StateRequest, done func(State, *kerr.Error)) {
 	state, refusal := m.handle(t, r)
 	m.planPruning(t)
 	t.Reply(func(err error) {
@@ -78,7 +78,7 @@ func (m *Machine) Handle(t *coord.Turn, r *Request, done func(State, *kerr.Error
 	})
 }
 
-func (m *Machine) handle(t *coord.Turn, r *Request) (State, *kerr.Error) {
+func (m *Machine) handle(t *coord.Turn, r *StateRequest) (State, *kerr.Error) {
 	if len(r.Key.Group) > math.MaxInt16 || r.Key.Partition < 0 {
 		return State{}, kerr.InvalidRequest
 	}
@@ -136,7 +136,7 @@ func (m *Machine) admit(key Key) *kerr.Error {
 	return kerr.CoordinatorNotAvailable
 }
 
-func (m *Machine) read(t *coord.Turn, r *Request, e *entry) (State, *kerr.Error) {
+func (m *Machine) read(t *coord.Turn, r *StateRequest, e *entry) (State, *kerr.Error) {
 	if e == nil {
 		return State{}, kerr.InvalidRequest
 	}

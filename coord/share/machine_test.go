@@ -21,7 +21,7 @@ func randomChange(random *rand.Rand, near int64) State {
 	change := State{StartOffset: max(0, near+random.Int64N(4)-1)}
 	for range random.IntN(4) {
 		first := max(0, near+random.Int64N(24)-2)
-		change.Batches = append(change.Batches, Batch{first, first + random.Int64N(8), DeliveryState(random.IntN(3) * 2), int16(random.IntN(3))})
+		change.Batches = append(change.Batches, StateBatch{first, first + random.Int64N(8), DeliveryState(random.IntN(3) * 2), int16(random.IntN(3))})
 	}
 	return change
 }
@@ -29,7 +29,7 @@ func randomChange(random *rand.Rand, near int64) State {
 // byOffset is a model of the batches with one entry for each record.
 type byOffset map[int64]int
 
-func (m byOffset) add(batches []Batch, start int64) byOffset {
+func (m byOffset) add(batches []StateBatch, start int64) byOffset {
 	for _, b := range batches {
 		for offset := b.First; offset <= b.Last; offset++ {
 			m[offset] = max(m[offset], 1+int(b.DeliveryCount)*8+int(b.State))
@@ -74,7 +74,7 @@ func TestCrashesDuringPruning(t *testing.T) {
 	var answered, sent [4]State
 	key := func(i int) Key { return Key{Group: "g", Partition: int32(i)} }
 	for i := range sent {
-		s.send(&Request{Op: OpInitialize, Key: key(i)}, func(State, *kerr.Error) {})
+		s.send(&StateRequest{Op: OpInitialize, Key: key(i)}, func(State, *kerr.Error) {})
 	}
 	starts := map[int64]bool{}
 	for range 4000 {
@@ -96,7 +96,7 @@ func TestCrashesDuringPruning(t *testing.T) {
 		default:
 			change := randomChange(random, sent[i].StartOffset)
 			sent[i].apply(&change)
-			s.send(&Request{Op: OpWrite, Key: key(i), State: change}, func(_ State, err *kerr.Error) {
+			s.send(&StateRequest{Op: OpWrite, Key: key(i), State: change}, func(_ State, err *kerr.Error) {
 				if err == nil {
 					answered[i].apply(&change)
 				}
@@ -113,7 +113,7 @@ func TestPruningOfManyPartitionsTakesSeveralTurns(t *testing.T) {
 	s := newShard(t)
 	const keys = 2*shareStateSnapshotsPerTurn + 1
 	for i := range keys + 1 {
-		s.send(&Request{Op: OpInitialize, Key: Key{Partition: int32(i % keys)}}, func(State, *kerr.Error) {})
+		s.send(&StateRequest{Op: OpInitialize, Key: Key{Partition: int32(i % keys)}}, func(State, *kerr.Error) {})
 	}
 	if s.advance(testPruneMs); s.log.end != keys+1+shareStateSnapshotsPerTurn || s.log.start != 0 {
 		t.Errorf("after one turn the log has the offsets %d to %d", s.log.start, s.log.end)
@@ -125,9 +125,9 @@ func TestPruningOfManyPartitionsTakesSeveralTurns(t *testing.T) {
 }
 
 // alternating returns n batches that cannot be joined.
-func alternating(first, n int64) (batches []Batch) {
+func alternating(first, n int64) (batches []StateBatch) {
 	for i := range n {
-		batches = append(batches, Batch{first + 2*i, first + 2*i, Acknowledged, 1})
+		batches = append(batches, StateBatch{first + 2*i, first + 2*i, Acknowledged, 1})
 	}
 	return batches
 }
@@ -137,9 +137,9 @@ func TestBusyLogIsPrunedAheadOfTime(t *testing.T) {
 	s := newShard(t)
 	s.config.PruneIntervalMs = 1 << 40
 	s.load()
-	s.send(&Request{Op: OpInitialize}, func(State, *kerr.Error) {})
+	s.send(&StateRequest{Op: OpInitialize}, func(State, *kerr.Error) {})
 	for range shareStateLogBytes / (1000 * batchBytes) {
-		s.send(&Request{Op: OpWrite, State: State{Batches: alternating(0, 1000)}}, func(State, *kerr.Error) {})
+		s.send(&StateRequest{Op: OpWrite, State: State{Batches: alternating(0, 1000)}}, func(State, *kerr.Error) {})
 	}
 	if s.advance(testPruneMs); s.log.end-s.log.start > 20 {
 		t.Errorf("the log has the offsets %d to %d", s.log.start, s.log.end)
@@ -151,9 +151,9 @@ func TestStateAboveTheMessageSizeKeepsItsRecords(t *testing.T) {
 	s := newShard(t)
 	s.log.MaxBytes = 500
 	s.load()
-	s.send(&Request{Op: OpInitialize}, func(State, *kerr.Error) {})
+	s.send(&StateRequest{Op: OpInitialize}, func(State, *kerr.Error) {})
 	for i := range int64(10) {
-		s.send(&Request{Op: OpWrite, State: State{Batches: alternating(20*i, 10)}}, func(_ State, err *kerr.Error) {
+		s.send(&StateRequest{Op: OpWrite, State: State{Batches: alternating(20*i, 10)}}, func(_ State, err *kerr.Error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -203,11 +203,11 @@ func FuzzReplay(f *testing.F) {
 	state := State{StartOffset: 1, Batches: alternating(2, 3)}
 	f.Add(appendKey(nil, snapshotRecord, Key{Group: "g"}), state.Marshal())
 	f.Add(appendKey(nil, updateRecord, Key{Group: "g"}), appendValue(nil, updateRecord, 0, &state, 0))
-	f.Add((&Request{Op: OpWrite, State: state}).Marshal(), state.Marshal()[:50])
+	f.Add((&StateRequest{Op: OpWrite, State: state}).Marshal(), state.Marshal()[:50])
 	f.Fuzz(func(t *testing.T, key, value []byte) {
-		_ = new(Request).Unmarshal(key) // it must not panic
+		_ = new(StateRequest).Unmarshal(key) // it must not panic
 		for _, afterSnapshot := range []bool{false, true} {
-			m := NewMachine(Config{})
+			m := NewMachine(MachineConfig{})
 			if afterSnapshot { // only then does an update mean something
 				testutil.Must(t, m.Replay(&coord.Record{
 					Key: appendKey(nil, snapshotRecord, Key{Group: "g"}), Value: state.Marshal(),
@@ -235,7 +235,7 @@ func writer(t testing.TB) func() {
 	s.config.UpdatesPerSnapshot = 500
 	steps, err := coord.NewSteps(NewMachine(s.config), discardingLog{s.log}, 0, 0)
 	testutil.Must(t, err)
-	r := &Request{Op: OpInitialize, Key: Key{Group: "workers"}, State: State{Batches: make([]Batch, 1)}}
+	r := &StateRequest{Op: OpInitialize, Key: Key{Group: "workers"}, State: State{Batches: make([]StateBatch, 1)}}
 	done := func(_ State, err *kerr.Error) {
 		if err != nil {
 			t.Fatal(err)
@@ -245,7 +245,7 @@ func writer(t testing.TB) func() {
 		for range 16 {
 			m.Handle(turn, r, done)
 			r.Op, r.State.StartOffset = OpWrite, r.State.StartOffset+1000
-			r.State.Batches[0] = Batch{r.State.StartOffset + 16_000, r.State.StartOffset + 16_499, Acknowledged, 1}
+			r.State.Batches[0] = StateBatch{r.State.StartOffset + 16_000, r.State.StartOffset + 16_499, Acknowledged, 1}
 		}
 	}
 	return func() { testutil.Must(t, steps.Turn(0, 0, event)) }

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Memory is a Store for tests. It answers before each method returns. The zero value is empty.
-type Memory struct {
+// MemoryStore is a Store for tests. It answers before each method returns. The zero value is empty.
+type MemoryStore struct {
 	mu sync.Mutex
 	// +checklocks:mu
 	states map[Key]*State
@@ -18,7 +18,7 @@ type Memory struct {
 }
 
 // Initialize implements Store.
-func (m *Memory) Initialize(key Key, stateEpoch int32, startOffset int64, done func(*kerr.Error)) {
+func (m *MemoryStore) Initialize(key Key, stateEpoch int32, startOffset int64, done func(*kerr.Error)) {
 	m.mu.Lock()
 	m.calls++
 	next, err := m.states[key].initial(stateEpoch, startOffset, m.calls)
@@ -37,7 +37,7 @@ func (m *Memory) Initialize(key Key, stateEpoch int32, startOffset int64, done f
 }
 
 // Read implements Store.
-func (m *Memory) Read(key Key, leaderEpoch int32, done func(State, *kerr.Error)) {
+func (m *MemoryStore) Read(key Key, leaderEpoch int32, done func(State, *kerr.Error)) {
 	var state State
 	m.mu.Lock()
 	s := m.states[key]
@@ -51,7 +51,7 @@ func (m *Memory) Read(key Key, leaderEpoch int32, done func(State, *kerr.Error))
 }
 
 // Write implements Store.
-func (m *Memory) Write(key Key, change State, done func(*kerr.Error)) {
+func (m *MemoryStore) Write(key Key, change State, done func(*kerr.Error)) {
 	m.mu.Lock()
 	s := m.states[key]
 	err := s.checkWrite(&change)
@@ -63,7 +63,7 @@ func (m *Memory) Write(key Key, change State, done func(*kerr.Error)) {
 }
 
 // Delete implements Store.
-func (m *Memory) Delete(key Key, done func(*kerr.Error)) {
+func (m *MemoryStore) Delete(key Key, done func(*kerr.Error)) {
 	m.mu.Lock()
 	delete(m.states, key)
 	replaced := m.replaced
@@ -75,7 +75,7 @@ func (m *Memory) Delete(key Key, done func(*kerr.Error)) {
 }
 
 // Summary implements Store.
-func (m *Memory) Summary(key Key, done func(State, *kerr.Error)) {
+func (m *MemoryStore) Summary(key Key, done func(State, *kerr.Error)) {
 	m.mu.Lock()
 	state := m.states[key].progress()
 	m.mu.Unlock()
@@ -83,7 +83,7 @@ func (m *Memory) Summary(key Key, done func(State, *kerr.Error)) {
 }
 
 // Watch implements Store.
-func (m *Memory) Watch(replaced func(Key)) {
+func (m *MemoryStore) Watch(replaced func(Key)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.replaced = replaced

@@ -29,8 +29,8 @@ const (
 //
 // After a crash before step 3 the old records are still there, and the next load begins again.
 
-// Log is what pruning needs of the shard's log.
-type Log interface {
+// ShardLog is what pruning needs of the shard's log.
+type ShardLog interface {
 	EndOffset() int64
 	// DeleteBefore moves the log start to offset, if all records below needed are durable. It is called
 	// outside of the shard's goroutine, and may block.

@@ -69,11 +69,11 @@ func readValue(r *kbin.Reader, recordType int16, s *State) (snapshotEpoch int32,
 	n := int(r.CompactArrayLen())
 	s.Batches = slices.Grow(s.Batches, max(0, min(n, len(r.Src)/batchBytes)))
 	for ; n > 0 && r.Ok(); n-- {
-		s.Batches = append(s.Batches, Batch{First: r.Int64(), Last: r.Int64(), State: DeliveryState(r.Int8()), DeliveryCount: r.Int16()})
+		s.Batches = append(s.Batches, StateBatch{First: r.Int64(), Last: r.Int64(), State: DeliveryState(r.Int8()), DeliveryCount: r.Int16()})
 		readTags(r)
 	}
 	s.CompleteCount = readTags(r)
-	if !r.Ok() || s.StartOffset < NoOffset || slices.ContainsFunc(s.Batches, Batch.invalid) {
+	if !r.Ok() || s.StartOffset < NoOffset || slices.ContainsFunc(s.Batches, StateBatch.invalid) {
 		return 0, errMalformed
 	}
 	return snapshotEpoch, nil

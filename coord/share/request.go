@@ -22,8 +22,8 @@ const (
 	OpReplaced Op = 7
 )
 
-// Request is one call of a share coordinator.
-type Request struct {
+// StateRequest is one call of a share coordinator.
+type StateRequest struct {
 	Op  Op
 	Key Key
 	// State has the arguments: the change of a write, and otherwise the fields of the same names.
@@ -33,14 +33,14 @@ type Request struct {
 }
 
 // Marshal returns the request as it is sent to another broker.
-func (r *Request) Marshal() []byte {
+func (r *StateRequest) Marshal() []byte {
 	b := make([]byte, 0, 96+len(r.Key.Group)+batchBytes*len(r.State.Batches))
 	b = kbin.AppendInt32(appendKey(b, int16(r.Op), r.Key), r.StaleEpoch)
 	return appendValue(b, snapshotRecord, 0, &r.State, 0)
 }
 
 // Unmarshal is the reverse of Marshal. It ignores bytes after the known fields.
-func (r *Request) Unmarshal(b []byte) error {
+func (r *StateRequest) Unmarshal(b []byte) error {
 	reader := kbin.Reader{Src: b}
 	op, key := readKey(&reader)
 	key.Group = strings.Clone(key.Group)

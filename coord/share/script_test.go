@@ -66,7 +66,7 @@ func (l *prunedLog) DeleteBefore(offset, _ int64) (bool, error) {
 // shard runs a Machine turn by turn.
 type shard struct {
 	t      testing.TB
-	config Config
+	config MachineConfig
 	log    *prunedLog
 	steps  *coord.Steps[*Machine]
 	nowMs  int64
@@ -79,7 +79,7 @@ const testPruneMs = 1000
 
 func newShard(t testing.TB) *shard {
 	s := &shard{t: t, log: &prunedLog{Log: coordtest.NewLog(), corrupt: -1}}
-	s.config = Config{UpdatesPerSnapshot: 3, PruneIntervalMs: testPruneMs, Log: s.log, Deleted: func([16]byte) bool { return false },
+	s.config = MachineConfig{UpdatesPerSnapshot: 3, PruneIntervalMs: testPruneMs, Log: s.log, Deleted: func([16]byte) bool { return false },
 		Damage: new(atomic.Int64), Logger: slog.New(slog.NewTextHandler(&s.logged, nil))}
 	s.load()
 	return s
@@ -102,7 +102,7 @@ func (s *shard) turn(events ...func(*Machine, *coord.Turn)) {
 	testutil.Must(s.t, s.steps.Turn(s.nowMs, s.nowMs, events...))
 }
 
-func (s *shard) send(r *Request, done func(State, *kerr.Error)) {
+func (s *shard) send(r *StateRequest, done func(State, *kerr.Error)) {
 	s.turn(func(m *Machine, t *coord.Turn) { m.Handle(t, r, done) })
 }
 
@@ -201,7 +201,7 @@ func (s *shard) run(words []string) {
 
 func (s *shard) request(words []string) {
 	ops := map[string]Op{"init": OpInitialize, "read": OpRead, "write": OpWrite, "delete": OpDelete, "summary": OpSummary, "restore": OpRestore}
-	r := &Request{Op: ops[words[0]], Key: Key{Group: words[1]}}
+	r := &StateRequest{Op: ops[words[0]], Key: Key{Group: words[1]}}
 	fields := map[string]any{"state": &r.State.StateEpoch, "leader": &r.State.LeaderEpoch, "start": &r.State.StartOffset,
 		"complete": &r.State.CompleteCount, "created": &r.State.CreatedMs, "stale": &r.StaleEpoch}
 	for _, word := range words[2:] {
@@ -210,7 +210,7 @@ func (s *shard) request(words []string) {
 			testutil.Must(s.t, err)
 			continue
 		}
-		var b Batch
+		var b StateBatch
 		var name string
 		_, err := fmt.Sscan(strings.NewReplacer("-", " ", ":", " ").Replace(word), &b.First, &b.Last, &name, &b.DeliveryCount)
 		testutil.Must(s.t, err)

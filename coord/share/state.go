@@ -54,13 +54,13 @@ func (s *State) checkWrite(change *State) *kerr.Error {
 	if change.StateEpoch < s.StateEpoch || change.CreatedMs != 0 && change.CreatedMs != s.CreatedMs {
 		return kerr.FencedStateEpoch
 	}
-	if slices.ContainsFunc(change.Batches, Batch.invalid) {
+	if slices.ContainsFunc(change.Batches, StateBatch.invalid) {
 		return kerr.InvalidRequest
 	}
 	return nil
 }
 
-func (b Batch) invalid() bool {
+func (b StateBatch) invalid() bool {
 	return b.First < 0 || b.Last < b.First || b.Last == math.MaxInt64 || b.State < Available || b.State > Archived || b.DeliveryCount < 0
 }
 
@@ -84,8 +84,8 @@ func (s *State) apply(change *State) {
 }
 
 // firstReaching is the index of the first batch that ends at offset or later.
-func firstReaching(batches []Batch, offset int64) int {
-	i, _ := slices.BinarySearchFunc(batches, offset, func(b Batch, offset int64) int {
+func firstReaching(batches []StateBatch, offset int64) int {
+	i, _ := slices.BinarySearchFunc(batches, offset, func(b StateBatch, offset int64) int {
 		if b.Last < offset {
 			return -1
 		}
@@ -95,8 +95,8 @@ func firstReaching(batches []Batch, offset int64) int {
 }
 
 // merge lays b over the sorted batches, in place. It rewrites only those that b overlaps or touches.
-func merge(batches []Batch, b Batch) []Batch {
-	var room [8]Batch
+func merge(batches []StateBatch, b StateBatch) []StateBatch {
+	var room [8]StateBatch
 	out := room[:0]
 	from := firstReaching(batches, b.First-1)
 	to, next := from, b.First // next is the first offset of b that is not in out
@@ -116,7 +116,7 @@ func merge(batches []Batch, b Batch) []Batch {
 }
 
 // appendRange adds the offsets from first to last, if there are any, in the state of b.
-func appendRange(out []Batch, b Batch, first, last int64) []Batch {
+func appendRange(out []StateBatch, b StateBatch, first, last int64) []StateBatch {
 	if first > last {
 		return out
 	}
@@ -130,7 +130,7 @@ func appendRange(out []Batch, b Batch, first, last int64) []Batch {
 
 func (s *State) clone() State {
 	c := *s
-	c.Batches = append([]Batch(nil), s.Batches...)
+	c.Batches = append([]StateBatch(nil), s.Batches...)
 	return c
 }
 
@@ -151,7 +151,7 @@ func (s *State) FirstUnfinished() int64 {
 func (s *State) progress() State {
 	p := s.summary()
 	if s != nil && s.FirstUnfinished() > s.StartOffset {
-		p.Batches = []Batch{{First: s.StartOffset, Last: s.FirstUnfinished() - 1, State: Acknowledged}}
+		p.Batches = []StateBatch{{First: s.StartOffset, Last: s.FirstUnfinished() - 1, State: Acknowledged}}
 	}
 	return p
 }

@@ -31,8 +31,8 @@ const (
 	Archived     DeliveryState = 4
 )
 
-// Batch is the state of the offsets from First to Last, both included.
-type Batch struct {
+// StateBatch is the state of the offsets from First to Last, both included.
+type StateBatch struct {
 	First, Last   int64
 	State         DeliveryState
 	DeliveryCount int16
@@ -59,7 +59,7 @@ type State struct {
 	// CompleteCount is the number of finished records after StartOffset, or -1 if it is unknown.
 	CompleteCount int32
 	// Batches of a stored state are sorted, do not overlap, and begin at StartOffset or later.
-	Batches []Batch
+	Batches []StateBatch
 }
 
 // Store keeps the state of share partitions. No method blocks. done is called once, on any goroutine and

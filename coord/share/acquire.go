@@ -1,10 +1,8 @@
-package sharepartition
+package share
 
 import (
 	"slices"
 	"sort"
-
-	"kaas/coord/share"
 )
 
 // LogBatch is what Acquire needs from the header of a record batch.
@@ -37,7 +35,7 @@ type Fetch struct {
 func (p *Partition) NextOffset() (offset int64, ok bool) {
 	offset = p.end
 	for i := range p.spans {
-		if p.spans[i].state == share.Available {
+		if p.spans[i].state == Available {
 			offset = p.spans[i].first
 			break
 		}
@@ -55,7 +53,7 @@ func (p *Partition) Horizon(from int64, maxRecords int32) int64 {
 	left := int64(max(maxRecords, 1))
 	for i := p.search(from); i < len(p.spans); i++ {
 		s := &p.spans[i]
-		if s.state != share.Available {
+		if s.state != Available {
 			continue
 		}
 		first := max(s.first, from)
@@ -76,7 +74,7 @@ func (p *Partition) Horizon(from int64, maxRecords int32) int64 {
 //
 // Acquire can return nothing and still move NextOffset, past aborted or compacted records. The owner then
 // reads again.
-func (p *Partition) Acquire(dst []share.Batch, f *Fetch, nowMs int64) []share.Batch {
+func (p *Partition) Acquire(dst []StateBatch, f *Fetch, nowMs int64) []StateBatch {
 	if len(f.Batches) == 0 || f.MaxRecords <= 0 || f.Offset > p.end {
 		return dst
 	}
@@ -97,15 +95,15 @@ func (p *Partition) Acquire(dst []share.Batch, f *Fetch, nowMs int64) []share.Ba
 	deadlineMs := nowMs + p.Config.LockDurationMs
 	p.deadlineMs = min(p.deadlineMs, deadlineMs)
 	ranges := markAborted(a.ranges, f.Batches)
-	p.edit(ranges, func(s *span, r share.Batch) {
+	p.edit(ranges, func(s *span, r StateBatch) {
 		s.state, s.count = r.State, r.DeliveryCount
-		if r.State == share.Acquired {
+		if r.State == Acquired {
 			s.member, s.deadlineMs = f.Member, deadlineMs
 			s.onlyCopies = f.OnlyCopies
 		}
 	})
 	for _, r := range ranges {
-		if r.State == share.Acquired {
+		if r.State == Acquired {
 			dst = append(dst, r)
 		}
 	}
@@ -118,8 +116,8 @@ func (p *Partition) skipCompacted(first, next int64) {
 		return
 	}
 	p.editRange(first, next-1, func(s *span) {
-		if s.state == share.Available {
-			s.state = share.Archived
+		if s.state == Available {
+			s.state = Archived
 		}
 	})
 	if p.end = max(p.end, next); len(p.spans) == 0 {
@@ -133,7 +131,7 @@ type acquisition struct {
 	*Fetch
 	first, last int64 // the offsets that may be chosen
 	left        int64 // the number of records still wanted
-	ranges      []share.Batch
+	ranges      []StateBatch
 }
 
 func (a *acquisition) choose() {
@@ -149,7 +147,7 @@ func (a *acquisition) choose() {
 			i = n
 			continue
 		}
-		if first := max(s.first, a.first); s.state == share.Available {
+		if first := max(s.first, a.first); s.state == Available {
 			a.chooseNew(first, min(s.last, a.last))
 		}
 		i = p.search(s.last + 1)
@@ -172,7 +170,7 @@ func (a *acquisition) chooseNew(first, last int64) int64 {
 	}
 	from, next := len(a.ranges), first
 	add := func(last int64) {
-		a.ranges = append(a.ranges, share.Batch{First: next, Last: last, State: share.Acquired, DeliveryCount: 1})
+		a.ranges = append(a.ranges, StateBatch{First: next, Last: last, State: Acquired, DeliveryCount: 1})
 		next = last + 1
 	}
 	if !a.RecordLimit {
@@ -186,7 +184,7 @@ func (a *acquisition) chooseNew(first, last int64) int64 {
 		}
 	}
 	add(last)
-	a.p.edit(a.ranges[from:], func(s *span, r share.Batch) { s.unit = unit{r.First, r.Last - r.First + 1} })
+	a.p.edit(a.ranges[from:], func(s *span, r StateBatch) { s.unit = unit{r.First, r.Last - r.First + 1} })
 	if a.RecordLimit {
 		a.ranges[from].Last = wanted
 	}
@@ -207,7 +205,7 @@ func (a *acquisition) batchAt(offset int64) int {
 func (a *acquisition) chooseAgain(spans []span) {
 	limit := int(a.p.Config.DeliveryCountLimit)
 	suspectAt := max(2, (limit+1)/2)
-	wanted := func(s span) bool { return s.state == share.Available && s.last >= a.first && s.first <= a.last }
+	wanted := func(s span) bool { return s.state == Available && s.last >= a.first && s.first <= a.last }
 	suspect := slices.ContainsFunc(spans, func(s span) bool { return wanted(s) && int(s.count) >= suspectAt })
 	if suspect && len(a.ranges) > 0 {
 		a.left = 0
@@ -235,7 +233,7 @@ func (a *acquisition) chooseAgain(spans []span) {
 		}
 		first := max(s.first, a.first)
 		last := min(s.last, a.last, lastOf(first, most-chosen))
-		a.ranges = appendRange(a.ranges, from, share.Batch{First: first, Last: last, State: share.Acquired, DeliveryCount: nextCount(s.count)})
+		a.ranges = appendSpanRange(a.ranges, from, StateBatch{First: first, Last: last, State: Acquired, DeliveryCount: nextCount(s.count)})
 		chosen += last - first + 1
 	}
 	if a.left -= chosen; suspect {
@@ -244,11 +242,11 @@ func (a *acquisition) chooseAgain(spans []span) {
 }
 
 // markAborted splits the ranges at aborted batches, and gives those parts the state Archived.
-func markAborted(ranges []share.Batch, batches []LogBatch) []share.Batch {
+func markAborted(ranges []StateBatch, batches []LogBatch) []StateBatch {
 	if !slices.ContainsFunc(batches, func(b LogBatch) bool { return b.Aborted }) {
 		return ranges
 	}
-	var out []share.Batch
+	var out []StateBatch
 	for _, r := range ranges {
 		for r.First <= r.Last {
 			for len(batches) > 0 && (!batches[0].Aborted || batches[0].Last < r.First) {
@@ -258,7 +256,7 @@ func markAborted(ranges []share.Batch, batches []LogBatch) []share.Batch {
 			if len(batches) > 0 && batches[0].First > r.First {
 				part.Last = min(r.Last, batches[0].First-1)
 			} else if len(batches) > 0 {
-				part.Last, part.State = min(r.Last, batches[0].Last), share.Archived
+				part.Last, part.State = min(r.Last, batches[0].Last), Archived
 			}
 			out, r.First = append(out, part), part.Last+1
 		}

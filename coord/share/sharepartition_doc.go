@@ -1,4 +1,6 @@
-// Package sharepartition decides which records of one partition the members of one share group get.
+package share
+
+// MERGED sharepartition decides which records of one partition the members of one share group get.
 //
 // A Partition is a state machine without I/O, clocks or goroutines, and is not safe for concurrent use.
 // Its owner reads the log, passes the time, and carries its writes to a share.Store. Times are
@@ -12,4 +14,3 @@
 //   - wakes waiting fetches if NextOffset has an offset.
 //
 // docs/dev/share-groups.md explains why accepted records never return and all others do.
-package sharepartition

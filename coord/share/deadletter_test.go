@@ -1,4 +1,4 @@
-package deadletter
+package share
 
 import (
 	"fmt"
@@ -6,11 +6,10 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/share/sharepartition"
 )
 
 func TestCheck(t *testing.T) {
-	for target, want := range map[Target]string{
+	for target, want := range map[DeadLetterTarget]string{
 		{Name: "dlq.a", Prefix: "dlq.", Exists: true, Enabled: true}: "<nil>",
 		{Name: "a", AutoCreate: true}:                                "<nil>",
 		{Name: "__consumer_offsets", Exists: true, Enabled: true}:    "begins with __",
@@ -38,8 +37,8 @@ func TestEncode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	source := Source{Group: "g", Topic: "t", Partition: 7, Read: func(int64) []byte { return original }}
-	rest := []sharepartition.DeadLetter{{First: 12, Last: 15, DeliveryCount: 5}, {First: 10, Last: 10, DeliveryCount: 1, Rejected: true}}
+	source := DeadLetterSource{Group: "g", Topic: "t", Partition: 7, Read: func(int64) []byte { return original }}
+	rest := []DeadLetter{{First: 12, Last: 15, DeliveryCount: 5}, {First: 10, Last: 10, DeliveryCount: 1, Rejected: true}}
 	var got, headers []string
 	batches, uncopied, reported := 0, 0, int64(0)
 	for ; len(rest) > 0; batches++ {

@@ -1,4 +1,4 @@
-package sharepartition
+package share
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"kaas/coord/share"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -47,7 +46,7 @@ func TestSimulation(t *testing.T) {
 	for seed := range uint64(500) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
-			config := Config{LockDurationMs: 1000, DeliveryCountLimit: int16(2 + random.IntN(9)), MaxRecordLocks: 5 + random.IntN(100), RenewEnabled: true, DeadLetters: seed%2 == 0}
+			config := GroupConfig{LockDurationMs: 1000, DeliveryCountLimit: int16(2 + random.IntN(9)), MaxRecordLocks: 5 + random.IntN(100), RenewEnabled: true, DeadLetters: seed%2 == 0}
 			s := &simulation{owner: newOwner(t, config, ""), random: random}
 			for range 400 {
 				if seed >= 300 { // the owner's memory comes and goes
@@ -123,7 +122,7 @@ func (s *simulation) someFetch(member string) Fetch {
 	return Fetch{Member: member, MaxRecords: 1 + s.random.Int32N(30), BatchSize: s.random.Int32N(20), RecordLimit: s.random.IntN(2) == 0}
 }
 
-func (s *simulation) delivered(member string, ranges []share.Batch) {
+func (s *simulation) delivered(member string, ranges []StateBatch) {
 	for _, b := range ranges {
 		for offset := b.First; offset <= b.Last; offset++ {
 			r := &s.records[offset]
@@ -235,7 +234,7 @@ func (s *simulation) copyLetters() {
 func (s *simulation) crash() {
 	for _, w := range s.writes {
 		if s.random.IntN(2) == 0 {
-			s.store.Write(share.Key{}, w.change, s.succeeds)
+			s.store.Write(Key{}, w.change, s.succeeds)
 		}
 	}
 	s.restart()
@@ -315,10 +314,10 @@ func TestMemoryIsBounded(t *testing.T) {
 func steadyState() func() {
 	config := testConfig
 	config.MaxRecordLocks = 10_000
-	p := New(config, share.State{}, 0)
+	p := NewPartition(config, State{}, 0)
 	f := Fetch{Member: "m", MaxRecords: 500, BatchSize: 500, Batches: make([]LogBatch, 5)}
 	acks := []Ack{{Types: []int8{Accept}}}
-	var ranges []share.Batch
+	var ranges []StateBatch
 	return func() {
 		f.Offset, _ = p.NextOffset()
 		for i := range f.Batches {

@@ -1,4 +1,4 @@
-package sharesession
+package share
 
 import (
 	"maps"
@@ -20,22 +20,22 @@ const (
 
 // The memory of a session with the last request that it keeps, and of each of its partitions.
 const (
-	sessionBytes   = 2 << 10
-	partitionBytes = 128
+	sessionBytes          = 2 << 10
+	sessionPartitionBytes = 128
 )
 
-// Key names a session.
-type Key struct{ Group, Member string }
+// SessionKey names a session.
+type SessionKey struct{ Group, Member string }
 
-// Partition is a partition of a topic.
-type Partition struct {
+// TopicPartition is a partition of a topic.
+type TopicPartition struct {
 	TopicID [16]byte
 	Index   int32
 }
 
-// Entry is a partition of a session.
-type Entry struct {
-	Partition
+// SessionEntry is a partition of a session.
+type SessionEntry struct {
+	TopicPartition
 	// Report says that the next response has the partition even without records or an error, because it
 	// is new or its last response had an error.
 	Report bool
@@ -43,16 +43,16 @@ type Entry struct {
 
 // Session is one share session.
 type Session struct {
-	Key
+	SessionKey
 	connection uint64
 	ended      atomic.Bool
 
 	// The cache's mutex guards the rest.
 	epoch int32
 	// entries is replaced and never changed, so requests keep it without a copy.
-	entries []Entry
+	entries []SessionEntry
 	// Each entry has a rank that rises with its index. order has them by index.
-	ranks    map[Partition]uint64
+	ranks    map[TopicPartition]uint64
 	order    []uint64
 	nextRank uint64
 	// room is the most partitions since ranks was made. Maps and slices keep their capacity.
@@ -64,8 +64,8 @@ type Session struct {
 // Ended reports whether the session was closed or replaced.
 func (s *Session) Ended() bool { return s.ended.Load() }
 
-// Cache has the sessions. Set the bounds before the first call.
-type Cache struct {
+// SessionCache has the sessions. Set the bounds before the first call.
+type SessionCache struct {
 	// Memory bounds all sessions together.
 	Memory               *budget.Share
 	MaxSessions          int
@@ -73,7 +73,7 @@ type Cache struct {
 
 	mu sync.Mutex
 	// +checklocks:mu
-	sessions map[Key]*Session
+	sessions map[SessionKey]*Session
 	// +checklocks:mu
 	byConnection map[uint64]map[*Session]struct{}
 	// +checklocks:mu
@@ -82,20 +82,20 @@ type Cache struct {
 	partitions int
 }
 
-// Request is what a ShareFetch or ShareAcknowledge says about its session.
-type Request struct {
-	Key
+// SessionRequest is what a ShareFetch or ShareAcknowledge says about its session.
+type SessionRequest struct {
+	SessionKey
 	Epoch      int32
 	Connection uint64
 	// Add and Forget change the partitions, in this order.
-	Add, Forget []Partition
+	Add, Forget []TopicPartition
 	// Interrupt is called when the session gets another request or ends. It may be nil.
 	Interrupt func()
 }
 
 // Apply opens, continues or closes a session. It returns the session's partitions, which the caller must
 // not change.
-func (c *Cache) Apply(r *Request) (*Session, []Entry, *kerr.Error) {
+func (c *SessionCache) Apply(r *SessionRequest) (*Session, []SessionEntry, *kerr.Error) {
 	s, entries, interrupt, code := c.apply(r)
 	if interrupt != nil {
 		interrupt()
@@ -103,10 +103,10 @@ func (c *Cache) Apply(r *Request) (*Session, []Entry, *kerr.Error) {
 	return s, entries, code
 }
 
-func (c *Cache) apply(r *Request) (s *Session, entries []Entry, interrupt func(), code *kerr.Error) {
+func (c *SessionCache) apply(r *SessionRequest) (s *Session, entries []SessionEntry, interrupt func(), code *kerr.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s = c.sessions[r.Key]
+	s = c.sessions[r.SessionKey]
 	switch {
 	case r.Epoch == OpenEpoch:
 		if s != nil {
@@ -132,7 +132,7 @@ func (c *Cache) apply(r *Request) (s *Session, entries []Entry, interrupt func()
 }
 
 // Size returns the number of partitions in a session, or 0 if there is none.
-func (c *Cache) Size(key Key) int {
+func (c *SessionCache) Size(key SessionKey) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := c.sessions[key]; s != nil {
@@ -142,9 +142,9 @@ func (c *Cache) Size(key Key) int {
 }
 
 // bytes counts the group's name twice, because the last request has its own copy.
-func (k Key) bytes() int64 { return sessionBytes + 2*int64(len(k.Group)) }
+func (k SessionKey) bytes() int64 { return sessionBytes + 2*int64(len(k.Group)) }
 
-func (c *Cache) take(bytes int64) bool {
+func (c *SessionCache) take(bytes int64) bool {
 	if bytes > 0 && !c.Memory.TryTake(bytes) {
 		c.Memory.CountRefusal()
 		return false
@@ -153,12 +153,12 @@ func (c *Cache) take(bytes int64) bool {
 }
 
 // +checklocks:c.mu
-func (c *Cache) open(r *Request) (*Session, *kerr.Error) {
+func (c *SessionCache) open(r *SessionRequest) (*Session, *kerr.Error) {
 	if len(c.sessions) >= c.MaxSessions || !c.take(r.bytes()) {
 		return nil, kerr.ShareSessionLimitReached
 	}
-	s := &Session{Key: r.Key, connection: r.Connection, epoch: 1, ranks: map[Partition]uint64{}, interrupt: r.Interrupt}
-	if code := c.update(s, &Request{Add: r.Add}); code != nil {
+	s := &Session{SessionKey: r.SessionKey, connection: r.Connection, epoch: 1, ranks: map[TopicPartition]uint64{}, interrupt: r.Interrupt}
+	if code := c.update(s, &SessionRequest{Add: r.Add}); code != nil {
 		c.Memory.Release(r.bytes())
 		return nil, code
 	}
@@ -166,12 +166,12 @@ func (c *Cache) open(r *Request) (*Session, *kerr.Error) {
 		s.entries[i].Report = false // the first response has them all anyway
 	}
 	if c.sessions == nil {
-		c.sessions, c.byConnection, c.perGroup = map[Key]*Session{}, map[uint64]map[*Session]struct{}{}, map[string]int{}
+		c.sessions, c.byConnection, c.perGroup = map[SessionKey]*Session{}, map[uint64]map[*Session]struct{}{}, map[string]int{}
 	}
 	if c.byConnection[s.connection] == nil {
 		c.byConnection[s.connection] = map[*Session]struct{}{}
 	}
-	c.sessions[s.Key], c.byConnection[s.connection][s] = s, struct{}{}
+	c.sessions[s.SessionKey], c.byConnection[s.connection][s] = s, struct{}{}
 	c.perGroup[s.Group]++
 	return s, nil
 }
@@ -179,11 +179,11 @@ func (c *Cache) open(r *Request) (*Session, *kerr.Error) {
 // update changes nothing if the result would be over a bound.
 //
 // +checklocks:c.mu
-func (c *Cache) update(s *Session, r *Request) *kerr.Error {
+func (c *SessionCache) update(s *Session, r *SessionRequest) *kerr.Error {
 	// Only the copy of the entries may grow with the session: a small request runs on the event loop.
 	var gone []int
-	var added []Entry
-	seen := make(map[Partition]bool, len(r.Forget))
+	var added []SessionEntry
+	seen := make(map[TopicPartition]bool, len(r.Forget))
 	for _, p := range r.Forget {
 		if at, known := s.find(p); known && !seen[p] {
 			gone = append(gone, at)
@@ -192,12 +192,12 @@ func (c *Cache) update(s *Session, r *Request) *kerr.Error {
 	}
 	for _, p := range r.Add {
 		if _, known := s.ranks[p]; !known && !seen[p] {
-			added, seen[p] = append(added, Entry{p, true}), true
+			added, seen[p] = append(added, SessionEntry{p, true}), true
 		}
 	}
 	growth := len(added) - len(gone)
 	size := len(s.entries) + growth
-	if size > c.MaxSessionPartitions || !c.take(int64(size-s.room)*partitionBytes) {
+	if size > c.MaxSessionPartitions || !c.take(int64(size-s.room)*sessionPartitionBytes) {
 		return kerr.ShareSessionLimitReached
 	}
 	if len(added)+len(gone) > 0 {
@@ -207,14 +207,14 @@ func (c *Cache) update(s *Session, r *Request) *kerr.Error {
 	s.room = max(s.room, size)
 	if s.room > 4*size {
 		s.order, s.ranks = slices.Clone(s.order), maps.Collect(maps.All(s.ranks))
-		c.Memory.Release(int64(s.room-size) * partitionBytes)
+		c.Memory.Release(int64(s.room-size) * sessionPartitionBytes)
 		s.room = size
 	}
 	return nil
 }
 
 // find returns the index of a partition's entry.
-func (s *Session) find(p Partition) (at int, known bool) {
+func (s *Session) find(p TopicPartition) (at int, known bool) {
 	rank, known := s.ranks[p]
 	if !known {
 		return 0, false
@@ -223,26 +223,26 @@ func (s *Session) find(p Partition) (at int, known bool) {
 }
 
 // replace removes the entries at the indexes gone, and appends added.
-func (s *Session) replace(gone []int, added []Entry) {
+func (s *Session) replace(gone []int, added []SessionEntry) {
 	slices.Sort(gone)
-	entries, order, from := make([]Entry, 0, len(s.entries)+len(added)-len(gone)), s.order[:0], 0
+	entries, order, from := make([]SessionEntry, 0, len(s.entries)+len(added)-len(gone)), s.order[:0], 0
 	for _, at := range gone {
 		entries, order, from = append(entries, s.entries[from:at]...), append(order, s.order[from:at]...), at+1
-		delete(s.ranks, s.entries[at].Partition)
+		delete(s.ranks, s.entries[at].TopicPartition)
 	}
 	s.entries, s.order = append(append(entries, s.entries[from:]...), added...), append(order, s.order[from:]...)
 	for _, e := range added {
 		s.nextRank++
-		s.order, s.ranks[e.Partition] = append(s.order, s.nextRank), s.nextRank
+		s.order, s.ranks[e.TopicPartition] = append(s.order, s.nextRank), s.nextRank
 	}
 }
 
 // +checklocks:c.mu
-func (c *Cache) remove(s *Session) (interrupt func()) {
+func (c *SessionCache) remove(s *Session) (interrupt func()) {
 	s.ended.Store(true)
-	delete(c.sessions, s.Key)
+	delete(c.sessions, s.SessionKey)
 	c.partitions -= len(s.entries)
-	c.Memory.Release(s.bytes() + int64(s.room)*partitionBytes)
+	c.Memory.Release(s.bytes() + int64(s.room)*sessionPartitionBytes)
 	if delete(c.byConnection[s.connection], s); len(c.byConnection[s.connection]) == 0 {
 		delete(c.byConnection, s.connection)
 	}
@@ -254,19 +254,19 @@ func (c *Cache) remove(s *Session) (interrupt func()) {
 }
 
 // SetReports stores Report of those entries that the session still has.
-func (c *Cache) SetReports(s *Session, changed []Entry) {
+func (c *SessionCache) SetReports(s *Session, changed []SessionEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.entries = slices.Clone(s.entries)
 	for _, e := range changed {
-		if at, known := s.find(e.Partition); known {
+		if at, known := s.find(e.TopicPartition); known {
 			s.entries[at] = e
 		}
 	}
 }
 
 // Disconnect ends the sessions that a connection has opened, and calls ended for each.
-func (c *Cache) Disconnect(connection uint64, ended func(Key, []Entry)) {
+func (c *SessionCache) Disconnect(connection uint64, ended func(SessionKey, []SessionEntry)) {
 	for {
 		c.mu.Lock()
 		var s *Session
@@ -282,19 +282,19 @@ func (c *Cache) Disconnect(connection uint64, ended func(Key, []Entry)) {
 		if interrupt != nil {
 			interrupt()
 		}
-		ended(s.Key, entries)
+		ended(s.SessionKey, entries)
 	}
 }
 
 // HasGroup reports whether a member of the group has a session.
-func (c *Cache) HasGroup(group string) bool {
+func (c *SessionCache) HasGroup(group string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.perGroup[group] > 0
 }
 
 // Count returns the number of sessions and the sum of their partitions.
-func (c *Cache) Count() (sessions, partitions int) {
+func (c *SessionCache) Count() (sessions, partitions int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.sessions), c.partitions

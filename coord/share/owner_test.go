@@ -1,4 +1,4 @@
-package sharepartition
+package share
 
 import (
 	"fmt"
@@ -8,17 +8,15 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"kaas/coord/share"
 )
 
-var testConfig = Config{LockDurationMs: 1000, DeliveryCountLimit: 5, MaxRecordLocks: 100, RenewEnabled: true}
+var testConfig = GroupConfig{LockDurationMs: 1000, DeliveryCountLimit: 5, MaxRecordLocks: 100, RenewEnabled: true}
 
 // owner stands in for the broker: it has a log, a clock, a store and the writes in flight.
 type owner struct {
 	t        testing.TB
 	p        *Partition
-	store    share.Memory
+	store    MemoryStore
 	log      []LogBatch
 	logStart int64
 	logEnd   int64
@@ -29,14 +27,14 @@ type owner struct {
 
 type pendingWrite struct {
 	id     WriteID
-	change share.State
+	change State
 }
 
 // newOwner starts a group at offset 0 of a log such as "0-9 10-19! 20", where ! marks an aborted batch.
-func newOwner(t testing.TB, config Config, log string) *owner {
+func newOwner(t testing.TB, config GroupConfig, log string) *owner {
 	o := &owner{t: t, p: &Partition{Config: config}}
 	o.setLog(log)
-	o.store.Initialize(share.Key{}, 1, 0, o.succeeds)
+	o.store.Initialize(Key{}, 1, 0, o.succeeds)
 	o.restart()
 	return o
 }
@@ -69,8 +67,8 @@ func (o *owner) offsets(text string) (first, last int64) {
 	return first, last
 }
 
-func (o *owner) stored() (state share.State) {
-	o.store.Read(share.Key{}, o.epoch, func(s share.State, err *kerr.Error) { o.succeeds(err); state = s })
+func (o *owner) stored() (state State) {
+	o.store.Read(Key{}, o.epoch, func(s State, err *kerr.Error) { o.succeeds(err); state = s })
 	return state
 }
 
@@ -78,9 +76,9 @@ func (o *owner) stored() (state share.State) {
 func (o *owner) restart() {
 	o.epoch++
 	if state := o.stored(); Rewound(state, o.logEnd) {
-		o.store.Initialize(share.Key{}, state.StateEpoch, o.logEnd, o.succeeds)
+		o.store.Initialize(Key{}, state.StateEpoch, o.logEnd, o.succeeds)
 	}
-	o.p, o.writes = New(o.p.Config, o.stored(), o.logEnd), nil
+	o.p, o.writes = NewPartition(o.p.Config, o.stored(), o.logEnd), nil
 }
 
 func (o *owner) send() {
@@ -94,7 +92,7 @@ func (o *owner) finish(i int, applied, committed bool) WriteID {
 	w := o.writes[i]
 	o.writes = slices.Delete(o.writes, i, i+1)
 	if applied {
-		o.store.Write(share.Key{}, w.change, o.succeeds)
+		o.store.Write(Key{}, w.change, o.succeeds)
 	}
 	o.p.Written(w.id, committed)
 	return w.id
@@ -115,7 +113,7 @@ func (o *owner) read(offset int64) []LogBatch {
 }
 
 // fetch also checks that the batches after the horizon make no difference.
-func (o *owner) fetch(f Fetch) []share.Batch {
+func (o *owner) fetch(f Fetch) []StateBatch {
 	for previous := int64(-1); ; {
 		offset, ok := o.p.NextOffset()
 		if !ok || offset == previous {
@@ -146,7 +144,7 @@ func (o *owner) fetch(f Fetch) []share.Batch {
 }
 
 // show writes ranges as "0-9x1 12x2", with the delivery count after the x.
-func show(ranges []share.Batch) string {
+func show(ranges []StateBatch) string {
 	var words []string
 	for _, r := range ranges {
 		word := fmt.Sprint(r.First)

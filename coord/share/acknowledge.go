@@ -1,12 +1,10 @@
-package sharepartition
+package share
 
 import (
 	"fmt"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"kaas/coord/share"
 )
 
 // The types of acknowledgement, with the numbers of the protocol.
@@ -31,21 +29,21 @@ func (a Ack) typeAt(offset int64) int8 {
 	return a.Types[offset-a.First]
 }
 
-// Error is the error code and message of a partition in a response.
-type Error struct {
+// PartitionError is the error code and message of a partition in a response.
+type PartitionError struct {
 	Code    int16
 	Message string
 }
 
-func (e *Error) Error() string { return e.Message }
+func (e *PartitionError) Error() string { return e.Message }
 
-func refuse(code *kerr.Error, format string, args ...any) *Error {
-	return &Error{Code: code.Code, Message: fmt.Sprintf(format, args...)}
+func refuse(code *kerr.Error, format string, args ...any) *PartitionError {
+	return &PartitionError{Code: code.Code, Message: fmt.Sprintf(format, args...)}
 }
 
 // CheckAcks refuses malformed acknowledgements with INVALID_REQUEST. Kafka does that before it looks at
 // the partition. mayRenew is the request's IsRenewAck.
-func CheckAcks(acks []Ack, mayRenew bool) *Error {
+func CheckAcks(acks []Ack, mayRenew bool) *PartitionError {
 	previous := int64(-1)
 	for _, a := range acks {
 		if a.First > a.Last || a.First < previous {
@@ -69,7 +67,7 @@ func CheckAcks(acks []Ack, mayRenew bool) *Error {
 
 // Acknowledge applies all acknowledgements, which have passed CheckAcks, or none. The response must wait
 // for the outcome of the returned write. That is 0 if nothing has to be stored.
-func (p *Partition) Acknowledge(member string, acks []Ack, nowMs int64) (WriteID, *Error) {
+func (p *Partition) Acknowledge(member string, acks []Ack, nowMs int64) (WriteID, *PartitionError) {
 	ranges := p.ranges[:0]
 	for _, a := range acks {
 		if a.Last < p.start {
@@ -80,7 +78,7 @@ func (p *Partition) Acknowledge(member string, acks []Ack, nowMs int64) (WriteID
 		}
 		first := max(a.First, p.start)
 		if n := len(ranges) - 1; n >= 0 && ranges[n].Last == first { // CheckAcks lets neighbours share an offset
-			if ranges[n].State != share.Acquired {
+			if ranges[n].State != Acquired {
 				return 0, refuse(kerr.InvalidRecordState, "Offset %d is acknowledged twice.", first)
 			}
 			ranges[n].Last--
@@ -96,13 +94,13 @@ func (p *Partition) Acknowledge(member string, acks []Ack, nowMs int64) (WriteID
 			if t == Renew && !p.Config.RenewEnabled {
 				return 0, refuse(kerr.InvalidRecordState, "The group may not renew locks. Set share.renew.acknowledge.enable to allow it.")
 			}
-			ranges, first = append(ranges, share.Batch{First: first, Last: last, State: requested[t]}), last+1
+			ranges, first = append(ranges, StateBatch{First: first, Last: last, State: requested[t]}), last+1
 		}
 	}
 	p.ranges = ranges
 	var id WriteID
-	p.edit(ranges, func(s *span, r share.Batch) {
-		if r.State == share.Acquired {
+	p.edit(ranges, func(s *span, r StateBatch) {
+		if r.State == Acquired {
 			s.deadlineMs = nowMs + p.Config.LockDurationMs
 			p.deadlineMs = min(p.deadlineMs, s.deadlineMs)
 		} else {
@@ -113,16 +111,16 @@ func (p *Partition) Acknowledge(member string, acks []Ack, nowMs int64) (WriteID
 }
 
 // requested is the state that each type of acknowledgement asks for.
-var requested = [...]share.DeliveryState{
-	Gap:     share.Archived,
-	Accept:  share.Acknowledged,
-	Release: share.Available,
-	Reject:  share.Archiving,
-	Renew:   share.Acquired,
+var requested = [...]DeliveryState{
+	Gap:     Archived,
+	Accept:  Acknowledged,
+	Release: Available,
+	Reject:  Archiving,
+	Renew:   Acquired,
 }
 
 // checkLocks checks that the member holds each record of a that is not before the start offset.
-func (p *Partition) checkLocks(member string, a Ack) *Error {
+func (p *Partition) checkLocks(member string, a Ack) *PartitionError {
 	if len(p.spans) == 0 {
 		return refuse(kerr.InvalidRecordState, "Offsets %d to %d are not acquired.", a.First, a.Last)
 	}
@@ -142,15 +140,15 @@ func (p *Partition) ReleaseMember(member string) WriteID {
 	var id WriteID
 	for i := range p.spans {
 		if s := &p.spans[i]; s.locked() && s.member == member {
-			id = p.propose(s, share.Available)
+			id = p.propose(s, Available)
 		}
 	}
 	return id
 }
 
 // propose puts a change of a locked span into the next write.
-func (p *Partition) propose(s *span, state share.DeliveryState) WriteID {
-	s.rejected = state == share.Archiving
+func (p *Partition) propose(s *span, state DeliveryState) WriteID {
+	s.rejected = state == Archiving
 	s.next = p.endDelivery(s, state)
 	s.write, s.dirty, p.dirty = p.nextWrite, true, true
 	return s.write
@@ -158,17 +156,17 @@ func (p *Partition) propose(s *span, state share.DeliveryState) WriteID {
 
 // endDelivery applies the delivery limit and the dead-letter setting to the state that a delivery
 // ends with. It takes back the count of a delivery that does not count.
-func (p *Partition) endDelivery(s *span, state share.DeliveryState) share.DeliveryState {
-	if state == share.Available && s.onlyCopies {
+func (p *Partition) endDelivery(s *span, state DeliveryState) DeliveryState {
+	if state == Available && s.onlyCopies {
 		s.count--
 		s.onlyCopies = false // a failed write ends the delivery a second time
 		return state
 	}
-	if state == share.Available && s.count >= p.Config.DeliveryCountLimit {
-		state = share.Archiving
+	if state == Available && s.count >= p.Config.DeliveryCountLimit {
+		state = Archiving
 	}
-	if state == share.Archiving && !p.Config.DeadLetters {
-		return share.Archived
+	if state == Archiving && !p.Config.DeadLetters {
+		return Archived
 	}
 	return state
 }
@@ -191,9 +189,9 @@ func (p *Partition) Expire(nowMs int64) (records int64) {
 		case s.deadlineMs > nowMs:
 			p.deadlineMs = min(p.deadlineMs, s.deadlineMs)
 		default:
-			s.unlock(p.endDelivery(s, share.Available))
+			s.unlock(p.endDelivery(s, Available))
 			s.dirty, p.dirty = true, true
-			p.deadLetters = p.deadLetters || s.state == share.Archiving
+			p.deadLetters = p.deadLetters || s.state == Archiving
 			records += s.size()
 		}
 	}

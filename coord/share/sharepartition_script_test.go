@@ -1,4 +1,4 @@
-package sharepartition
+package share
 
 import (
 	"fmt"
@@ -310,7 +310,7 @@ var scripts = map[string]string{
 		start -> 4`,
 }
 
-func TestScripts(t *testing.T) {
+func TestSharepartitionScripts(t *testing.T) {
 	t.Parallel()
 	for name, script := range scripts {
 		t.Run(name, func(t *testing.T) {

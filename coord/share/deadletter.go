@@ -1,4 +1,4 @@
-package deadletter
+package share
 
 import (
 	"cmp"
@@ -8,14 +8,13 @@ import (
 	"strings"
 
 	"kaas/codec/batch"
-	"kaas/internal/share/sharepartition"
 )
 
 // deadLetterBatchBytes bounds a batch of dead letters. One record may be larger.
 const deadLetterBatchBytes = 1 << 20
 
-// Target is what the broker knows about the topic that a group names.
-type Target struct {
+// DeadLetterTarget is what the broker knows about the topic that a group names.
+type DeadLetterTarget struct {
 	Name string
 	// Enabled is the topic's errors.deadletterqueue.group.enable.
 	Exists, Enabled bool
@@ -26,7 +25,7 @@ type Target struct {
 
 // Check says why the topic must not get dead letters. The broker writes them without an ACL check, so the
 // topic has to agree.
-func (t Target) Check() error {
+func (t DeadLetterTarget) Check() error {
 	switch {
 	case strings.HasPrefix(t.Name, "__"):
 		return fmt.Errorf("the dead-letter topic %q begins with __; choose another errors.deadletterqueue.topic.name", t.Name)
@@ -40,36 +39,36 @@ func (t Target) Check() error {
 	return nil
 }
 
-// TopicConfig is the configuration of a dead-letter topic that the broker creates.
-func TopicConfig() map[string]string {
+// DeadLetterTopicConfig is the configuration of a dead-letter topic that the broker creates.
+func DeadLetterTopicConfig() map[string]string {
 	return map[string]string{"errors.deadletterqueue.group.enable": "true", "message.timestamp.type": "CreateTime"}
 }
 
-// Source is the share partition that dead letters come from.
-type Source struct {
+// DeadLetterSource is the share partition that dead letters come from.
+type DeadLetterSource struct {
 	Group, Topic string
 	Partition    int32
 	// Read returns whole batches from the one that has offset, or nothing. If it is nil, no keys and values are copied.
 	Read func(offset int64) []byte
 }
 
-// Batch is a record batch for the dead-letter topic.
-type Batch struct {
+// DeadLetterBatch is a record batch for the dead-letter topic.
+type DeadLetterBatch struct {
 	Bytes []byte
 	// Letters are those in the batch, and Rest those that did not fit.
-	Letters, Rest []sharepartition.DeadLetter
+	Letters, Rest []DeadLetter
 	// Uncopied counts the records whose key and value were wanted, but are deleted.
 	Uncopied int
 }
 
 // Encode makes a batch with one record for each offset, in ascending order, and at least one. maxBytes is
 // the topic's max.message.bytes. It takes over letters. It fails if the first record is too large.
-func (s *Source) Encode(letters []sharepartition.DeadLetter, maxBytes int, nowMs int64) (Batch, error) {
-	slices.SortFunc(letters, func(a, b sharepartition.DeadLetter) int { return cmp.Compare(a.First, b.First) })
+func (s *DeadLetterSource) Encode(letters []DeadLetter, maxBytes int, nowMs int64) (DeadLetterBatch, error) {
+	slices.SortFunc(letters, func(a, b DeadLetter) int { return cmp.Compare(a.First, b.First) })
 	originals := cursor{read: s.Read}
 	defer originals.close()
 	var builder batch.Builder
-	out := Batch{Rest: letters}
+	out := DeadLetterBatch{Rest: letters}
 	for len(out.Rest) > 0 {
 		letter := out.Rest[0]
 		letter.Last = letter.First
@@ -83,7 +82,7 @@ func (s *Source) Encode(letters []sharepartition.DeadLetter, maxBytes int, nowMs
 			break
 		}
 		if batch.HeaderBytes+size > maxBytes {
-			return Batch{}, fmt.Errorf("the dead letter of offset %d needs %d bytes, and its topic takes %d; "+
+			return DeadLetterBatch{}, fmt.Errorf("the dead letter of offset %d needs %d bytes, and its topic takes %d; "+
 				"raise that topic's max.message.bytes, or turn off errors.deadletterqueue.copy.record.enable",
 				letter.First, batch.HeaderBytes+size, maxBytes)
 		}
@@ -108,7 +107,7 @@ func (s *Source) Encode(letters []sharepartition.DeadLetter, maxBytes int, nowMs
 }
 
 // headers have Kafka's names and values, which consumers of the topic rely on.
-func (s *Source) headers(letter sharepartition.DeadLetter) []batch.Header {
+func (s *DeadLetterSource) headers(letter DeadLetter) []batch.Header {
 	reason := "Offset delivery count exceeded the threshold."
 	if letter.Rejected {
 		reason = "Offset rejected by client."

@@ -1,10 +1,8 @@
-package sharepartition
+package share
 
 import (
 	"math"
 	"sort"
-
-	"kaas/coord/share"
 )
 
 // span is a range of offsets that have the same status.
@@ -15,7 +13,7 @@ type span struct {
 
 type status struct {
 	unit  unit
-	state share.DeliveryState
+	state DeliveryState
 	count int16 // of deliveries
 
 	// These are set while the state is Acquired. An acknowledged span stays Acquired until its write is
@@ -23,7 +21,7 @@ type status struct {
 	member     string
 	deadlineMs int64
 	write      WriteID
-	next       share.DeliveryState
+	next       DeliveryState
 	onlyCopies bool // see Fetch.OnlyCopies
 
 	dirty    bool // belongs into the next write
@@ -38,7 +36,7 @@ type unit struct{ first, size int64 }
 func (s *span) size() int64 { return s.last - s.first + 1 }
 
 // outcome is the state of the span once its write, if it has one, is committed.
-func (s *span) outcome() share.DeliveryState {
+func (s *span) outcome() DeliveryState {
 	if s.write != 0 {
 		return s.next
 	}
@@ -46,15 +44,15 @@ func (s *span) outcome() share.DeliveryState {
 }
 
 // locked reports whether a member holds the span and has not acknowledged it.
-func (s *span) locked() bool { return s.state == share.Acquired && s.write == 0 }
+func (s *span) locked() bool { return s.state == Acquired && s.write == 0 }
 
 // unlock ends the span's delivery with the given state.
-func (s *span) unlock(state share.DeliveryState) {
+func (s *span) unlock(state DeliveryState) {
 	s.status = status{unit: s.unit, state: state, count: s.count, rejected: s.rejected}
 }
 
-func finished(state share.DeliveryState) bool {
-	return state == share.Acknowledged || state == share.Archived
+func finished(state DeliveryState) bool {
+	return state == Acknowledged || state == Archived
 }
 
 func nextCount(count int16) int16 { return min(count, math.MaxInt16-1) + 1 }
@@ -66,7 +64,7 @@ func (p *Partition) search(offset int64) int {
 
 // edit calls change for each part of a span that lies in one of the ranges, which are sorted. It takes one
 // pass, however many ranges there are.
-func (p *Partition) edit(ranges []share.Batch, change func(*span, share.Batch)) {
+func (p *Partition) edit(ranges []StateBatch, change func(*span, StateBatch)) {
 	out := p.spare[:0]
 	for _, s := range p.spans {
 		for s.first <= s.last {
@@ -89,7 +87,7 @@ func (p *Partition) edit(ranges []share.Batch, change func(*span, share.Batch)) 
 }
 
 func (p *Partition) editRange(first, last int64, change func(*span)) {
-	p.edit([]share.Batch{{First: first, Last: last}}, func(s *span, _ share.Batch) { change(s) })
+	p.edit([]StateBatch{{First: first, Last: last}}, func(s *span, _ StateBatch) { change(s) })
 }
 
 // join merges neighbours that have the same status.
@@ -109,8 +107,8 @@ func (p *Partition) join() {
 	p.spans = p.spans[:n]
 }
 
-// appendRange adds b to sorted ranges. It extends the last one if it can, and if that is at index from or later.
-func appendRange(ranges []share.Batch, from int, b share.Batch) []share.Batch {
+// appendSpanRange adds b to sorted ranges. It extends the last one if it can, and if that is at index from or later.
+func appendSpanRange(ranges []StateBatch, from int, b StateBatch) []StateBatch {
 	if n := len(ranges) - 1; n >= from && ranges[n].Last+1 == b.First && ranges[n].State == b.State && ranges[n].DeliveryCount == b.DeliveryCount {
 		ranges[n].Last = b.Last
 		return ranges

@@ -1,12 +1,10 @@
-package sharepartition
+package share
 
 import (
 	"cmp"
 	"math"
 	"reflect"
 	"slices"
-
-	"kaas/coord/share"
 )
 
 const (
@@ -19,8 +17,8 @@ const (
 	shareIdleRanges = 256
 )
 
-// Config is the group's configuration, with the broker's defaults filled in.
-type Config struct {
+// GroupConfig is the group's configuration, with the broker's defaults filled in.
+type GroupConfig struct {
 	LockDurationMs     int64
 	DeliveryCountLimit int16
 	MaxRecordLocks     int
@@ -35,10 +33,10 @@ type Config struct {
 // Partition is the state of a share partition on its leader.
 type Partition struct {
 	// Config may be replaced between calls. Existing locks keep their deadlines.
-	Config Config
+	Config GroupConfig
 
 	// epochs has the fields of the loaded state that each write repeats.
-	epochs share.State
+	epochs State
 
 	// Records before start are finished. Records from end on have not been delivered.
 	start, end int64
@@ -52,28 +50,28 @@ type Partition struct {
 
 	// Buffers that calls reuse.
 	spare  []span
-	ranges []share.Batch
+	ranges []StateBatch
 }
 
 // Rewound reports whether the group has consumed beyond the end of the log, so that the log must have lost
 // records. The owner then initializes the stored state again at logEnd, with the same state epoch, or the
 // group would skip the records that get those offsets next. A start offset that an administrator has put
 // beyond the end has no batches, and stays.
-func Rewound(stored share.State, logEnd int64) bool {
+func Rewound(stored State, logEnd int64) bool {
 	return stored.StartOffset > logEnd && len(stored.Batches) > 0
 }
 
-// New loads a partition from the result of Store.Read. logEnd is the log end offset.
+// NewPartition loads a partition from the result of Store.Read. logEnd is the log end offset.
 //
 // The start offset must not be NoOffset. The owner resolves it by the group's reset strategy and stores it
 // first. Otherwise a restart would resolve it again, and skip records that are not acknowledged.
-func New(config Config, stored share.State, logEnd int64) *Partition {
+func NewPartition(config GroupConfig, stored State, logEnd int64) *Partition {
 	if stored.StartOffset < 0 {
 		panic("sharepartition: the start offset is not resolved")
 	}
 	p := &Partition{
 		Config:     config,
-		epochs:     share.State{StateEpoch: stored.StateEpoch, LeaderEpoch: stored.LeaderEpoch, CreatedMs: stored.CreatedMs},
+		epochs:     State{StateEpoch: stored.StateEpoch, LeaderEpoch: stored.LeaderEpoch, CreatedMs: stored.CreatedMs},
 		start:      stored.StartOffset,
 		end:        stored.StartOffset,
 		nextWrite:  1,
@@ -84,10 +82,10 @@ func New(config Config, stored share.State, logEnd int64) *Partition {
 			p.spans = append(p.spans, span{first: p.end, last: b.First - 1})
 		}
 		s := span{first: b.First, last: b.Last, status: status{unit: unit{b.First, b.Last - b.First + 1}, count: b.DeliveryCount}}
-		if b.State != share.Acquired {
+		if b.State != Acquired {
 			s.state = b.State
 		}
-		if s.state == share.Archiving {
+		if s.state == Archiving {
 			s.rejected, p.deadLetters = s.count < config.DeliveryCountLimit, true
 		}
 		p.spans, p.end = append(p.spans, s), b.Last+1
@@ -95,7 +93,7 @@ func New(config Config, stored share.State, logEnd int64) *Partition {
 	// Offsets beyond the end of the log will belong to new records. Only a higher delivery count replaces
 	// what the store has about them.
 	p.editRange(logEnd, math.MaxInt64, func(s *span) {
-		if s.state != share.Available {
+		if s.state != Available {
 			s.status = status{unit: s.unit, count: nextCount(s.count), dirty: true}
 			p.dirty = true
 		}
@@ -107,7 +105,7 @@ func New(config Config, stored share.State, logEnd int64) *Partition {
 var (
 	partitionBytes = int(reflect.TypeFor[Partition]().Size())
 	spanBytes      = int(reflect.TypeFor[span]().Size())
-	rangeBytes     = int(reflect.TypeFor[share.Batch]().Size())
+	rangeBytes     = int(reflect.TypeFor[StateBatch]().Size())
 )
 
 // MemoryBytes is the partition's size in the heap. It takes constant time.

@@ -1,11 +1,9 @@
-package sharepartition
+package share
 
 import (
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"kaas/coord/share"
 )
 
 // WriteID numbers the writes of a partition, from 1.
@@ -13,7 +11,7 @@ type WriteID uint64
 
 // TakeWrite returns all changes since the last call as one argument for Store.Write. id is 0 if there are
 // none. Any number of writes may be in flight, and their outcomes may arrive in any order.
-func (p *Partition) TakeWrite() (id WriteID, change share.State) {
+func (p *Partition) TakeWrite() (id WriteID, change State) {
 	if !p.dirty {
 		return 0, change
 	}
@@ -22,17 +20,17 @@ func (p *Partition) TakeWrite() (id WriteID, change share.State) {
 	var complete int64
 	for i := range p.spans {
 		s := &p.spans[i]
-		b := share.Batch{First: s.first, Last: s.last, State: s.outcome(), DeliveryCount: s.count}
+		b := StateBatch{First: s.first, Last: s.last, State: s.outcome(), DeliveryCount: s.count}
 		if finished(b.State) {
 			complete += s.size()
 		}
 		if !s.dirty {
 			continue
 		}
-		if b.State == share.Acquired { // expired, and acquired again since
-			b.State, b.DeliveryCount = share.Available, s.count-1
+		if b.State == Acquired { // expired, and acquired again since
+			b.State, b.DeliveryCount = Available, s.count-1
 		}
-		change.Batches, s.dirty = appendRange(change.Batches, 0, b), false
+		change.Batches, s.dirty = appendSpanRange(change.Batches, 0, b), false
 	}
 	change.CompleteCount = int32(min(complete, math.MaxInt32))
 	id = p.nextWrite
@@ -48,7 +46,7 @@ func (p *Partition) Written(id WriteID, committed bool) {
 		case s.write == 0 || s.write != id:
 		case committed:
 			s.unlock(s.next)
-			p.deadLetters = p.deadLetters || s.state == share.Archiving
+			p.deadLetters = p.deadLetters || s.state == Archiving
 		default:
 			s.write, s.next, s.rejected = 0, 0, false
 			p.deadlineMs = min(p.deadlineMs, s.deadlineMs)
@@ -60,7 +58,7 @@ func (p *Partition) Written(id WriteID, committed bool) {
 
 // StoreError is what clients get for an error of the store. If stale is set, the owner drops the
 // partition, and the next fetch loads it again.
-func StoreError(err *kerr.Error) (answer *Error, stale bool) {
+func StoreError(err *kerr.Error) (answer *PartitionError, stale bool) {
 	code := kerr.UnknownServerError
 	switch err {
 	case kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress:
@@ -92,7 +90,7 @@ func (p *Partition) TakeDeadLetters() []DeadLetter {
 	p.deadLetters = false
 	var letters []DeadLetter
 	for i := range p.spans {
-		if s := &p.spans[i]; s.state == share.Archiving && !s.taken {
+		if s := &p.spans[i]; s.state == Archiving && !s.taken {
 			s.taken = true
 			letters = append(letters, DeadLetter{First: s.first, Last: s.last, DeliveryCount: s.count, Rejected: s.rejected})
 		}
@@ -104,7 +102,7 @@ func (p *Partition) TakeDeadLetters() []DeadLetter {
 func (p *Partition) DeadLettered(first, last int64) {
 	p.editRange(first, last, func(s *span) {
 		if s.taken {
-			s.status = status{unit: s.unit, state: share.Archived, count: s.count, dirty: true}
+			s.status = status{unit: s.unit, state: Archived, count: s.count, dirty: true}
 			p.dirty = true
 		}
 	})
