@@ -9,8 +9,8 @@ import (
 	"kaas/broker/served"
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/base/allowance"
 	"kaas/internal/base/schematopic"
+	"kaas/internal/budget"
 	"kaas/internal/bufpool"
 	"kaas/netio/skim"
 )
@@ -185,7 +185,7 @@ func (o *produceOperation) severalProducers() bool {
 
 // tooLargeToRewrite reports whether the broker would have to hold more copies of a batch than fit.
 func (b *Broker) tooLargeToRewrite(state *served.Partition, one []byte) bool {
-	return int64(len(one)) > allowance.LargestItemBytes(&b.memory) &&
+	return int64(len(one)) > budget.LargestItemBytes(&b.memory) &&
 		(state.Log.Config().CleanupCompact || state.Log.Validator().WantsRecode(one))
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
 	"kaas/internal/transfer"
@@ -39,7 +38,7 @@ var errNoMemory = fmt.Errorf("%w. Its share of the broker's memory is in use; "+
 // memory is the console's part of its share.
 type memory struct {
 	share                 *budget.Share
-	pages, scans, history *allowance.Allowance
+	pages, scans, history *budget.Allowance
 	forms                 *transfer.Uploads
 	// sending has the pages that are built.
 	sending *transfer.Pool
@@ -51,26 +50,26 @@ type memory struct {
 
 func newMemory(b *budget.Budget) memory {
 	// A scan may hold all of these at once, and a value takes up to 60 times its size as a tree.
-	batchBytes := int(min(allowance.LargestItemBytes(b)/8, limits.ConsoleBatchBytes))
+	batchBytes := int(min(budget.LargestItemBytes(b)/8, limits.ConsoleBatchBytes))
 	forms := transfer.UploadLimits{
 		BodyBytes: consoleFormBytes, Copies: formHeapPerByte, Wait: consoleTurnWait,
-		PoolBytes: allowance.Of(b.Console, allowance.ConsoleForms).LimitBytes(),
+		PoolBytes: budget.NewAllowance(b.Console, budget.ConsoleForms).LimitBytes(),
 	}
-	pages := allowance.Of(b.Console, allowance.ConsolePages)
+	pages := budget.NewAllowance(b.Console, budget.ConsolePages)
 	return memory{
 		share:       b.Console,
 		pages:       pages,
 		sending:     transfer.NewPool(b.Console, pages.LimitBytes()),
 		forms:       transfer.NewUploads(b.Console, forms),
-		scans:       allowance.Of(b.Console, allowance.ConsoleScans),
-		history:     allowance.Of(b.Console, allowance.ConsoleHistory),
+		scans:       budget.NewAllowance(b.Console, budget.ConsoleScans),
+		history:     budget.NewAllowance(b.Console, budget.ConsoleHistory),
 		batchBytes:  batchBytes,
 		decodeBytes: min(batchBytes/16, consoleDecodeBytes),
 	}
 }
 
 // await returns errNoMemory if ctx ends first.
-func (m *memory) await(ctx context.Context, held *allowance.Holding, sizeBytes int64) error {
+func (m *memory) await(ctx context.Context, held *budget.Holding, sizeBytes int64) error {
 	if held.Wait(ctx, sizeBytes) != nil {
 		m.share.CountRefusal()
 		return errNoMemory
@@ -112,7 +111,7 @@ func (p *point) heapBytes() int64 {
 
 // fitHistory takes the topics and groups out of the oldest points of a new snapshot until the rest
 // fits. The cluster's totals stay.
-func (s *snapshot) fitHistory(held *allowance.Holding) {
+func (s *snapshot) fitHistory(held *budget.Holding) {
 	leftBytes := held.RoomBytes()
 	keptBytes := s.heapBytes()
 	for i := len(s.history) - 1; i >= 0; i-- {

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/internal/testkit/liveheap"
@@ -22,7 +21,7 @@ func TestFullShareRefusesAfterAShortWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(Options{Config: &config.Broker{HTTPConsoleMessagesEnable: true}, Memory: budget.New(128 << 20)})
 		defer c.Close()
-		for _, a := range []*allowance.Allowance{c.memory.pages, c.memory.scans} {
+		for _, a := range []*budget.Allowance{c.memory.pages, c.memory.scans} {
 			others := a.Hold()
 			others.Set(a.LimitBytes())
 		}
@@ -46,7 +45,7 @@ func TestFullShareRefusesAfterAShortWait(t *testing.T) {
 
 func TestHistoryKeepsWithinTheShare(t *testing.T) {
 	share := budget.New(256 << 20).Console
-	held := allowance.Of(share, allowance.ConsoleHistory).Hold()
+	held := budget.NewAllowance(share, budget.ConsoleHistory).Hold()
 	before := liveheap.Bytes()
 	var s *snapshot
 	for second := range int64(60) {

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"slices"
 
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 )
 
 // page is what view.go shows. Parts that are not set are left out.
@@ -40,7 +40,7 @@ type page struct {
 	mirrors       bool
 	hasSchemas    bool
 	// held is the memory of the page.
-	held *allowance.Holding
+	held *budget.Holding
 }
 
 type fact struct{ Title, Value, Link, Tone string }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kaas/console/records"
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 	"kaas/internal/contain"
 )
 
@@ -56,7 +56,7 @@ type scan struct {
 
 	// batchBytes is that of memory. keptBytes is the size of the messages that were found.
 	batchBytes, keptBytes int
-	held                  allowance.Holding
+	held                  budget.Holding
 }
 
 func (c *Console) readMessages(ctx context.Context, caller Caller, topic string, q messageQuery) (_ *messagePage, err error) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/allowance"
 	"kaas/internal/base/monotonic"
+	"kaas/internal/budget"
 )
 
 // Kafka cannot be asked what has changed, and one topic's configuration is about 1.5 KB. Read in
@@ -63,7 +63,7 @@ type catalog struct {
 	list  sourceMetadata
 	// listedBytes is the size of the response from which list was selected.
 	listedBytes int
-	held        allowance.Holding // for list
+	held        budget.Holding // for list
 
 	configs      map[string]*cachedConfig
 	configRounds int
@@ -81,7 +81,7 @@ type cachedConfig struct {
 func newCatalog(c *Copier, s *source) *catalog {
 	return &catalog{
 		copier: c, source: s, configs: map[string]*cachedConfig{},
-		held: allowance.Of(c.o.Memory.Mirroring, allowance.MirrorGroups).Hold(),
+		held: budget.NewAllowance(c.o.Memory.Mirroring, budget.MirrorGroups).Hold(),
 	}
 }
 

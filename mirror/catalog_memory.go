@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 )
 
 // What sourceMetadata takes for a topic and for a partition.
@@ -34,7 +34,7 @@ func (c *catalog) setList(response *kmsg.MetadataResponse, wanted func(topic str
 			continue
 		}
 		heapBytes += int64(listedTopicHeapBytes + len(*t.Topic) + listedPartitionHeapBytes*len(t.Partitions))
-		if heapBytes > allowance.LargestItemBytes(memory)/2 {
+		if heapBytes > budget.LargestItemBytes(memory)/2 {
 			memory.Mirroring.CountRefusal()
 			return errTooManyTopics
 		}

@@ -7,13 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 )
 
 func TestFetchersOfOneBrokerShareItsMemory(t *testing.T) {
 	const partBytes = 4 << 20
-	s := &source{memory: responseMemory{from: allowance.Of(budget.NewShare("", 2*partBytes), 100)}}
+	s := &source{memory: responseMemory{from: budget.NewAllowance(budget.NewShare("", 2*partBytes), 100)}}
 	first, second, ofOther := fetcherID{node: 1}, fetcherID{node: 1, number: 1}, fetcherID{node: 2}
 	w := &watcher{
 		Copier: &Copier{o: Options{Logger: slog.New(slog.DiscardHandler)}}, source: s, leaders: 2,

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 )
 
 // groupsPerRequest bounds the groups of one OffsetFetch or FindCoordinator.
@@ -129,7 +129,7 @@ func (s *syncer) admitOffsets(r *round, g *group) bool {
 		}
 		sizeBytes += int64(copies * (offsetHeapBytes + len(c.metadata)))
 	}
-	if r.held.Bytes()+sizeBytes > allowance.LargestItemBytes(&s.o.Memory) {
+	if r.held.Bytes()+sizeBytes > budget.LargestItemBytes(&s.o.Memory) {
 		s.o.Memory.Mirroring.CountRefusal()
 		return false
 	}

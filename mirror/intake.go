@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/allowance"
 	"kaas/internal/base/sizetext"
+	"kaas/internal/budget"
 	"kaas/internal/limits"
 )
 
@@ -26,7 +26,7 @@ var errResponseTooLarge = errors.New("the response is too large for this broker'
 
 // responseMemory is shared by all clients of the source.
 type responseMemory struct {
-	from         *allowance.Allowance
+	from         *budget.Allowance
 	largestBytes int64
 }
 
@@ -41,7 +41,7 @@ type intake struct {
 }
 
 // received is the response that a fetcher works on, and the last one with which it checks that.
-type received struct{ first, further allowance.Holding }
+type received struct{ first, further budget.Holding }
 
 // admit waits until a fetch response of a broker may be read.
 func (in *intake) admit(node int32, sizeBytes int64) error {
@@ -148,7 +148,7 @@ func (c *meteredConn) admit(sizeBytes int64) error {
 		return nil // the client refuses it, and recognizes the first bytes of TLS and HTTP
 	case neededBytes > c.intake.largestBytes:
 		return fmt.Errorf("%w: it has %s; raise the memory limit above %s", errResponseTooLarge,
-			sizetext.MiB(sizeBytes), sizetext.MiB(neededBytes*allowance.LargestItemDivisor))
+			sizetext.MiB(sizeBytes), sizetext.MiB(neededBytes*budget.LargestItemDivisor))
 	case !fetches || sizeBytes <= minFetchBytes: // a copy that has caught up does not wait for a backlog
 		return nil
 	}

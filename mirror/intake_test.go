@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/logstore/checkpoint"
 )
@@ -20,7 +19,7 @@ func TestResponsesOfManyBrokersWaitForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const sizeBytes, atOnce, brokers = 100_000, 3, 30
 		share := budget.NewShare("", atOnce*sizeBytes)
-		in := &intake{ctx: t.Context(), responseMemory: responseMemory{allowance.Of(share, 100), sizeBytes}, byNode: map[int32]*received{}}
+		in := &intake{ctx: t.Context(), responseMemory: responseMemory{budget.NewAllowance(share, 100), sizeBytes}, byNode: map[int32]*received{}}
 		response := append(binary.BigEndian.AppendUint32(nil, sizeBytes), make([]byte, sizeBytes)...)
 		began := time.Now()
 		var fetchers sync.WaitGroup

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/mirror/report"
@@ -43,7 +43,7 @@ type round struct {
 	refused    bool  // a broker must not begin to mirror
 	reportErr  error // a broker's partitions are not known
 	result     report.Sync
-	held       allowance.Holding // for the source's offsets
+	held       budget.Holding // for the source's offsets
 }
 
 func newSyncer(c *Copier, s *source) *syncer {
@@ -86,7 +86,7 @@ func (s *syncer) sync(ctx context.Context) {
 		return
 	}
 	contain.Point("mirror.sync", s.source.address)
-	r := &round{source: metadata, held: allowance.Of(s.o.Memory.Mirroring, allowance.MirrorGroups).Hold()}
+	r := &round{source: metadata, held: budget.NewAllowance(s.o.Memory.Mirroring, budget.MirrorGroups).Hold()}
 	defer r.held.Release()
 	s.collectReports(ctx, r)
 	s.copyTopics(ctx, r)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/internal/parallel"
@@ -62,8 +62,8 @@ type watcher struct {
 // a new password needs no restart.
 func (c *Copier) followSource(ctx context.Context) {
 	memory := responseMemory{
-		from:         allowance.Of(c.o.Memory.Mirroring, allowance.MirrorFetches),
-		largestBytes: allowance.LargestItemBytes(&c.o.Memory),
+		from:         budget.NewAllowance(c.o.Memory.Mirroring, budget.MirrorFetches),
+		largestBytes: budget.LargestItemBytes(&c.o.Memory),
 	}
 	for s := c.first; s != nil; {
 		s.memory = memory

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"kaas/internal/base/footprint"
+	"kaas/internal/budget"
 	"kaas/meta"
 )
 
@@ -14,17 +14,17 @@ const descriptorPlanPause = 10 * time.Millisecond
 
 // descriptorPlan gives connections the descriptors that the broker's partitions leave.
 type descriptorPlan struct {
-	limit  footprint.Descriptors
-	users  footprint.DescriptorUsers
+	limit  budget.Descriptors
+	users  budget.DescriptorUsers
 	logger *slog.Logger
 	warned bool
 }
 
 func (s *Server) newDescriptorPlan(eventLoops int) *descriptorPlan {
 	return &descriptorPlan{
-		limit:  footprint.ProcessDescriptors(),
+		limit:  budget.ProcessDescriptors(),
 		logger: s.logger,
-		users: footprint.DescriptorUsers{
+		users: budget.DescriptorUsers{
 			EventLoops: eventLoops, Bucket: s.bucket != nil, Clustered: s.incarnation != nil,
 			Schemas: s.servesSchemas(),
 		},

@@ -4,7 +4,7 @@ import (
 	"os"
 	"runtime"
 
-	"kaas/internal/base/footprint"
+	"kaas/internal/budget"
 )
 
 const (
@@ -29,7 +29,7 @@ func (s *Server) eventLoopLimits() eventLoopLimits {
 	l := eventLoopLimits{
 		configured:  int(s.config.NumNetworkThreads),
 		memoryBytes: s.memory.LimitBytes,
-		openFiles:   int(footprint.ProcessDescriptors()),
+		openFiles:   int(budget.ProcessDescriptors()),
 	}
 	if userMaxProcs(os.Getenv("GOMAXPROCS")) {
 		l.userProcs = runtime.GOMAXPROCS(0)

@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/footprint"
 	"kaas/internal/base/millis"
 	"kaas/internal/budget"
 	"kaas/obs"
@@ -54,12 +53,12 @@ type httpConnection struct {
 }
 
 func newHTTPConnections(logger *slog.Logger) *httpConnections {
-	return limitConnections("http.address", footprint.ProcessDescriptors().HTTPConnections(), 1, logger)
+	return limitConnections("http.address", budget.ProcessDescriptors().HTTPConnections(), 1, logger)
 }
 
 // newSchemaConnections allows more, because each application with a serializer may keep one.
 func newSchemaConnections(logger *slog.Logger) *httpConnections {
-	return limitConnections("the schema registry", footprint.ProcessDescriptors().SchemaConnections(), 3, logger)
+	return limitConnections("the schema registry", budget.ProcessDescriptors().SchemaConnections(), 3, logger)
 }
 
 // limitConnections takes 0 descriptors for a process without a limit.

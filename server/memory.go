@@ -7,7 +7,6 @@ import (
 	"runtime/debug"
 	"time"
 
-	"kaas/internal/base/footprint"
 	"kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/obs"
@@ -70,7 +69,7 @@ func (s *Server) startMemoryReturn(context.Context) error {
 				s.memory.SetBrokers(len(image.Brokers))
 			}
 			if memoryLimit() == s.memory.LimitBytes { // otherwise the group's sockets may be those of others
-				s.memory.SetChargedSocketBytes(footprint.SocketBytes(os.DirFS("/")))
+				s.memory.SetChargedSocketBytes(budget.SocketBytes(os.DirFS("/")))
 			}
 			s.memory.Reclaim()
 			if bytes := s.memory.KernelLoanBytes(); bytes != kernelBytes {

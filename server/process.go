@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"sync"
 
-	"kaas/internal/base/footprint"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
 )
@@ -16,7 +15,7 @@ import (
 // This file has the state that all brokers of a process share.
 
 // memoryLimit is the limit of the process's cgroup in bytes, or 0 if there is none.
-var memoryLimit = sync.OnceValue(func() int64 { return footprint.MemoryLimit(os.DirFS("/")) })
+var memoryLimit = sync.OnceValue(func() int64 { return budget.MemoryLimit(os.DirFS("/")) })
 
 // usableMemory is what the budget divides: the cgroup's limit, or the machine's memory if that is less.
 // A user's GOMEMLIMIT can lower it, because shares above the heap target would keep the garbage
@@ -25,7 +24,7 @@ func usableMemory() int64 {
 	const leastBytes = 128 << 20
 	usable := min(
 		cmp.Or(memoryLimit(), budget.Unlimited),
-		cmp.Or(footprint.MachineMemory(), budget.Unlimited))
+		cmp.Or(budget.MachineMemory(), budget.Unlimited))
 	if os.Getenv("GOMEMLIMIT") == "" {
 		return usable
 	}

@@ -8,7 +8,7 @@ import (
 
 	"kaas/broker"
 	"kaas/codec/batch"
-	"kaas/internal/base/footprint"
+	"kaas/internal/budget"
 	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/meta"
@@ -27,7 +27,7 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 	s.listener = &storeListener{}
 	options := logstore.Options{
 		Dirs: dirs, Logger: s.logger, InMemory: inMemory, Listener: s.listener, Memory: &s.memory,
-		OpenFiles:                    int64(footprint.ProcessDescriptors().LogFiles()),
+		OpenFiles:                    int64(budget.ProcessDescriptors().LogFiles()),
 		NumRecoveryThreadsPerDataDir: int(s.config.NumRecoveryThreadsPerDataDir),
 		BrokerID:                     s.config.NodeID,
 		ClusterID:                    s.config.ClusterID,

@@ -7,7 +7,7 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/archive/tiering"
-	"kaas/internal/base/footprint"
+	"kaas/internal/budget"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -35,7 +35,7 @@ func (s *Server) prepareTiering(options *logstore.Options) error {
 		Store: s.bucket, Dir: s.config.ObjectStorageCacheDir, SizeBytes: s.config.ObjectStorageCacheBytes, Logger: s.logger,
 		MaxFiles: cacheBlocks, Memory: s.memory.Archiver,
 	}
-	if files := footprint.ProcessDescriptors().CacheFiles(); files > 0 {
+	if files := budget.ProcessDescriptors().CacheFiles(); files > 0 {
 		o.MaxFiles = min(o.MaxFiles, files)
 	}
 	if o.Dir == "" && s.incarnation == nil && !willBeOnNetwork(s.config.LogDirs[0]) {

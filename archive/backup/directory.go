@@ -15,8 +15,8 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/base/absence"
-	"kaas/internal/base/footprint"
 	"kaas/internal/base/uncached"
+	"kaas/internal/budget"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
@@ -71,7 +71,7 @@ func takeIntoDirectory(ctx context.Context, o Options, logger *slog.Logger) (_ S
 func newTaker(o Options, source source, s *store, logger *slog.Logger) *taker {
 	t := &taker{Options: o, store: s, chunks: &directoryRecords{store: s}, meter: newMeter(o)}
 	t.ledger = ledger{
-		follower: newFollower(source, footprint.OpenFiles()/2),
+		follower: newFollower(source, budget.OpenFiles()/2),
 		logger:   logger, records: t.chunks, notes: absence.At(vfs.OS, source.home()),
 		target: o.Dir, directory: true, once: true, tracked: map[string]*tracked{},
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/allowance"
 	"kaas/internal/base/sizetext"
 	"kaas/internal/budget"
 	"kaas/internal/bufpool"
@@ -29,12 +28,12 @@ var errBatchTooLarge = errors.New("the memory limit is too low to back up a batc
 
 // readMemory is what read buffers are taken from. The zero value has no limit.
 type readMemory struct {
-	from         *allowance.Allowance
+	from         *budget.Allowance
 	largestBytes int64
 }
 
 func newReadMemory(b *budget.Budget, percent int64) readMemory {
-	return readMemory{allowance.Of(b.Archiver, percent), allowance.LargestItemBytes(b)}
+	return readMemory{budget.NewAllowance(b.Archiver, percent), budget.LargestItemBytes(b)}
 }
 
 // fileBytes bounds a file that is read whole.
@@ -46,10 +45,10 @@ func (m readMemory) fileBytes() int {
 }
 
 // reserve makes a holding cover a buffer. The caller has dropped its previous buffer.
-func (m readMemory) reserve(ctx context.Context, held *allowance.Holding, sizeBytes int64) error {
+func (m readMemory) reserve(ctx context.Context, held *budget.Holding, sizeBytes int64) error {
 	if m.from != nil && sizeBytes > m.largestBytes {
 		return fmt.Errorf("%w of %s; raise it above %s. If no batch is that large, run kaas doctor",
-			errBatchTooLarge, sizetext.MiB(sizeBytes), sizetext.MiB(sizeBytes*allowance.LargestItemDivisor))
+			errBatchTooLarge, sizetext.MiB(sizeBytes), sizetext.MiB(sizeBytes*budget.LargestItemDivisor))
 	}
 	if sizeBytes <= uncountedReadBytes {
 		return nil
@@ -60,7 +59,7 @@ func (m readMemory) reserve(ctx context.Context, held *allowance.Holding, sizeBy
 // readBuffer is a pooled buffer that counts as read memory.
 type readBuffer struct {
 	memory readMemory
-	held   allowance.Holding
+	held   budget.Holding
 	pooled *bufpool.Buf
 	bytes  []byte
 }

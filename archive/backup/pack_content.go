@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 	"kaas/internal/bufpool"
 	"kaas/internal/crc32c"
 	"kaas/internal/vfs"
@@ -31,7 +31,7 @@ type pack struct {
 	// +checklocks:mu
 	files []*packedFile
 	// +checklocks:mu
-	held allowance.Holding
+	held budget.Holding
 	// window has the verified bytes of the part inWindow.
 	// +checklocks:mu
 	window []byte

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/internal/crc32c"
 	"kaas/internal/limits"
@@ -30,7 +30,7 @@ type packer struct {
 	writer   *bucket.Writer
 	fail     context.CancelCauseFunc
 	logger   *slog.Logger
-	memory   *allowance.Allowance
+	memory   *budget.Allowance
 	maxFiles int           // that one pack keeps open
 	slots    chan struct{} // one for each pack that is being filled or sent
 	uploads  sync.WaitGroup
@@ -71,7 +71,7 @@ func (t *term) pack(ctx context.Context, logs []*partitionLog) error {
 	packs := int(min(max(totalBytes/archivePackBytes+1, archiveFewestPackUploads), archivePackUploads)) + 1
 	p := &packer{
 		writer: t.writer, fail: cancel, logger: t.Logger, pieces: map[*openSegment][]piece{},
-		memory:   allowance.Of(t.Memory.Archiver, allowance.ArchivePacks),
+		memory:   budget.NewAllowance(t.Memory.Archiver, budget.ArchivePacks),
 		maxFiles: max(int(t.descriptors.limit)/packs, 1), slots: make(chan struct{}, packs),
 	}
 	// A log that has changed since the cut does not stop the others. They may hold the descriptors

@@ -13,8 +13,7 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/base/absence"
-	"kaas/internal/base/allowance"
-	"kaas/internal/base/footprint"
+	"kaas/internal/budget"
 	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/internal/vfs"
@@ -57,7 +56,7 @@ type term struct {
 	recordedMs   int64
 	warned       bool // of uploads that still fail
 	audits       audits
-	cutMemory    allowance.Holding
+	cutMemory    budget.Holding
 	jobMemory    readMemory
 
 	// background has the uploads beside the rounds and the deletion of objects.
@@ -96,7 +95,7 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 	t := &term{
 		ArchiverOptions: o, writer: w, place: place,
 		ledger: ledger{
-			follower: newFollower(s, footprint.ProcessDescriptors().ArchiverFiles()),
+			follower: newFollower(s, budget.ProcessDescriptors().ArchiverFiles()),
 			logger:   o.Logger, records: bucketRecords{o.Store}, notes: notes, target: o.Store.String(),
 			tracked: map[string]*tracked{},
 		},
@@ -107,9 +106,9 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 	t.spawn = func(work func(context.Context)) { t.background.Go(func() { t.runBeside(ctx, work) }) }
 	s.keepJournalsIn(o.CacheDir, o.Logger)
 	t.panicLogger = o.Logger
-	t.readMemory = newReadMemory(&o.Memory, allowance.ArchiveRounds)
-	t.jobMemory = newReadMemory(&o.Memory, allowance.ArchiveJobs)
-	t.cutMemory = allowance.Of(o.Memory.Archiver, allowance.ArchiveCut).Hold()
+	t.readMemory = newReadMemory(&o.Memory, budget.ArchiveRounds)
+	t.jobMemory = newReadMemory(&o.Memory, budget.ArchiveJobs)
+	t.cutMemory = budget.NewAllowance(o.Memory.Archiver, budget.ArchiveCut).Hold()
 	if c := w.Cut(); c != nil {
 		t.resources, t.lastCut = bucket.Cut{Time: c.Time, NodeID: c.NodeID, NextProducerID: c.NextProducerID, Files: c.Files}, c.Time
 		if c.FilesStaleSinceMs != 0 {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/internal/objstore"
@@ -101,7 +100,7 @@ type Cache struct {
 	// +checklocks:mu
 	usage usage
 	// +checklocks:mu
-	held allowance.Holding
+	held budget.Holding
 	// panicked is the error of all reads until resumeAt.
 	// +checklocks:mu
 	panicked error
@@ -212,7 +211,7 @@ var errClosed = fmt.Errorf("%w: the broker is stopping", remotelog.ErrUnreadable
 func NewCache(o CacheOptions) *Cache { return newCache(o).start() }
 
 func newCache(o CacheOptions) *Cache {
-	memory := allowance.Of(o.Memory, allowance.TieredReads)
+	memory := budget.NewAllowance(o.Memory, budget.TieredReads)
 	c := &Cache{
 		bounds: boundsOf(memory), held: memory.Hold(),
 		options: o, dir: localDirectory(o.Dir), kicked: make(chan struct{}, 1),

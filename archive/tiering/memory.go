@@ -2,7 +2,7 @@ package tiering
 
 import (
 	"kaas/archive/bucket"
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 )
 
 // What the cache keeps in the heap. The blocks themselves are in the page cache.
@@ -24,7 +24,7 @@ type bounds struct {
 	totalBytes             int64
 }
 
-func boundsOf(memory *allowance.Allowance) bounds {
+func boundsOf(memory *budget.Allowance) bounds {
 	percent := memory.LimitBytes() / 100
 	downloads := int(min(max(40*percent/downloadHeapBytes, 2), cacheDownloads))
 	return bounds{

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/internal/testkit/testutil"
@@ -18,7 +17,7 @@ import (
 func TestManyReadersTakeTurnsWithLittleMemory(t *testing.T) {
 	f := newFixture(t)
 	share := budget.NewShare("", 100_000) // for 14 tables
-	memory := allowance.Of(share, allowance.TieredReads)
+	memory := budget.NewAllowance(share, budget.TieredReads)
 	c := f.cache(1<<30, func(c *Cache) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -68,7 +67,7 @@ func TestBlocksOutliveTheirIndexes(t *testing.T) {
 }
 
 func TestOneGiBKeepsAllDownloads(t *testing.T) {
-	b := boundsOf(allowance.Of(budget.New(1<<30).Archiver, allowance.TieredReads))
+	b := boundsOf(budget.NewAllowance(budget.New(1<<30).Archiver, budget.TieredReads))
 	if b.downloads != cacheDownloads || b.prefetches != cachePrefetches {
 		t.Errorf("%+v", b)
 	}

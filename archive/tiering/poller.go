@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/logstore/layout"
@@ -88,7 +87,7 @@ func (p *Poller) Run(ctx context.Context) {
 	p.rebuilds.Every = cacheLogInterval
 	ticker := time.NewTicker(min(p.Interval, tierOfferInterval))
 	defer ticker.Stop()
-	held := allowance.Of(p.Memory, allowance.ArchiveCut).Hold()
+	held := budget.NewAllowance(p.Memory, budget.ArchiveCut).Hold()
 	defer held.Release()
 	var counted *bucket.Cut
 	for {

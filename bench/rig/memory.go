@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/bench/driver"
-	"kaas/internal/base/footprint"
+	"kaas/internal/budget"
 )
 
 // Memory sees to it that what a run writes comes from pages that this machine has. In a virtual machine, free pages may belong
@@ -117,7 +117,7 @@ func (m *Memory) WarmSlow(bytes int64) error {
 func (m *Memory) mostBytes() (int64, error) {
 	free, total, err := machineMemory()
 	most := min(total/2, int64(len(m.reserve)+len(m.scraps))*memoryPieceBytes+free*3/4)
-	if limit := footprint.MemoryLimit(os.DirFS("/")); limit > 0 {
+	if limit := budget.MemoryLimit(os.DirFS("/")); limit > 0 {
 		most = min(most, limit/4)
 	}
 	return most, err

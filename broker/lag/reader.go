@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/logstore"
@@ -59,7 +58,7 @@ type Reader struct {
 	// +checklocks:mu
 	older map[Position]search
 	// +checklocks:mu
-	held allowance.Holding
+	held budget.Holding
 
 	// reading and readingRemote hold a token while their goroutine runs.
 	reading, readingRemote chan struct{}
@@ -104,7 +103,7 @@ func NewReader(find func(topic meta.UUID, partition int32) *logstore.Partition, 
 func (r *Reader) Within(share *budget.Share) *Reader {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.held = allowance.Of(share, allowance.LagHeaders).Hold()
+	r.held = budget.NewAllowance(share, budget.LagHeaders).Hold()
 	return r
 }
 

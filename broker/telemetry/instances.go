@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/meta"
 )
@@ -52,7 +51,7 @@ type pace struct {
 type instances struct {
 	maxInstances, maxSeries int
 	share                   *budget.Share
-	held                    allowance.Holding
+	held                    budget.Holding
 
 	byID map[meta.UUID]*instance
 	// idle has the instances without values, the least recently seen first. They give way to new

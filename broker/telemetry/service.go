@@ -12,7 +12,6 @@ import (
 
 	"kaas/auth/quota"
 	"kaas/codec"
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
 	"kaas/meta"
@@ -48,7 +47,7 @@ type Service struct {
 func New(o Options) *Service {
 	return &Service{Options: o, instances: instances{
 		byID: map[meta.UUID]*instance{}, maxInstances: int(o.Config.MetricsClientMaxInstances), maxSeries: int(o.Config.MetricsClientMaxSeries),
-		share: o.Memory, held: allowance.Of(o.Memory, allowance.ClientMetrics).Hold(),
+		share: o.Memory, held: budget.NewAllowance(o.Memory, budget.ClientMetrics).Hold(),
 	}}
 }
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 	"kaas/internal/limits"
 )
 
@@ -61,7 +61,7 @@ type outbox struct {
 	queued []byte
 	// held covers queued and what is being written.
 	// +checklocks:mu
-	held allowance.Holding
+	held budget.Holding
 	// +checklocks:mu
 	closed bool
 }
@@ -69,7 +69,7 @@ type outbox struct {
 func newOutbox() *outbox { return &outbox{wake: make(chan struct{}, 1)} }
 
 // within bounds a new outbox, and returns it.
-func (o *outbox) within(memory *allowance.Allowance) *outbox {
+func (o *outbox) within(memory *budget.Allowance) *outbox {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.held = memory.Hold()

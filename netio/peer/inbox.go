@@ -3,7 +3,7 @@ package peer
 import (
 	"sync/atomic"
 
-	"kaas/internal/base/allowance"
+	"kaas/internal/budget"
 )
 
 // peerUncountedBytes is the size up to which a request is always handled, so that large ones hold up
@@ -12,7 +12,7 @@ const peerUncountedBytes = 512
 
 // inbox counts the unanswered requests of one connection.
 type inbox struct {
-	memory  *allowance.Allowance
+	memory  *budget.Allowance
 	counted atomic.Int64
 }
 

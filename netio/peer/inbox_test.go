@@ -4,14 +4,13 @@ import (
 	"bytes"
 	"testing"
 
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/internal/testkit/testutil"
 )
 
 func TestUnansweredRequestsAreBounded(t *testing.T) {
 	share := budget.NewShare("", 250_000)
-	n := &Node{memory: allowance.Of(share, 100)}
+	n := &Node{memory: budget.NewAllowance(share, 100)}
 	var waiting []func([]byte, error)
 	n.Handle(Enlist, func(_ []byte, respond func([]byte, error)) { waiting = append(waiting, respond) })
 	for sizeBytes, fitting := range map[int]int{100_000: 2, 300_000: 1, peerUncountedBytes: 5} {

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/internal/testkit/testutil"
@@ -38,7 +37,7 @@ func TestPanicFailsOneRequest(t *testing.T) {
 func TestQueuesShareTheirMemory(t *testing.T) {
 	share := budget.NewShare("", 2<<20)
 	a, b := listen(t, 1, clusterKey, ""), listen(t, 2, clusterKey, "")
-	a.memory = allowance.Of(share, allowance.PeerQueues)
+	a.memory = budget.NewAllowance(share, budget.PeerQueues)
 	hanging := newOutbox().within(a.memory)
 	large := frame{body: make([]byte, 600<<10)}
 	testutil.Must(t, hanging.put(large))

@@ -20,7 +20,6 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/allowance"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
 	"kaas/obs"
@@ -96,7 +95,7 @@ type Node struct {
 	tls      *tls.Config
 	listener net.Listener
 	logger   *slog.Logger
-	memory   *allowance.Allowance
+	memory   *budget.Allowance
 	// timeout bounds a request. Tests shorten it.
 	timeout time.Duration
 	// refusals and failures limit the log lines about incoming and outgoing connections.
@@ -132,7 +131,7 @@ func Listen(o Options) (*Node, error) {
 	n := &Node{
 		id: o.NodeID, address: address, tls: config, listener: listener, logger: o.Logger, timeout: limits.PeerTimeout,
 		links: map[string]*link{}, callers: map[int32]*caller{},
-		memory: allowance.Of(o.Memory, allowance.PeerQueues),
+		memory: budget.NewAllowance(o.Memory, budget.PeerQueues),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.running.Go(n.accept)

@@ -3,7 +3,6 @@ package serde
 import (
 	"log/slog"
 
-	"kaas/internal/base/allowance"
 	shares "kaas/internal/budget"
 	"kaas/internal/limits"
 )
@@ -31,12 +30,12 @@ func (c ceilings) budgetFor(payload []byte) budget {
 
 // RunInBroker makes the registry keep within a broker's memory. Call it before the registry is used.
 func (r *Registry) RunInBroker(memory *shares.Budget, logger *slog.Logger) {
-	largestBytes := allowance.LargestItemBytes(memory)
+	largestBytes := shares.LargestItemBytes(memory)
 	r.ceilings = ceilings{textBytes: int(largestBytes / compiledPerByte), decoded: budget(largestBytes / 3)}
 	r.share, r.logger = memory.Console, logger
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.held = allowance.Of(memory.Console, allowance.Schemas).Hold()
+	r.held = shares.NewAllowance(memory.Console, shares.Schemas).Hold()
 }
 
 // +checklocks:r.mu

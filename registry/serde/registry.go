@@ -15,7 +15,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"kaas/internal/base/allowance"
 	shares "kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/internal/limits"
@@ -90,7 +89,7 @@ type Registry struct {
 	// +checklocks:mu
 	byID map[address]*download
 	// +checklocks:mu
-	held allowance.Holding
+	held shares.Holding
 	// failed is separate, so that unknown ids do not evict schemas.
 	// +checklocks:mu
 	failed map[address]*download

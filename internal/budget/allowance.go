@@ -1,31 +1,30 @@
-// Package allowance divides a share of the memory budget between kinds of work. Each kind waits
-// only for its own, so a cache or a long upload cannot block short work. All of them count in the
-// share's use.
-package allowance
+package budget
 
 import (
 	"context"
-
-	"kaas/internal/budget"
 )
+
+// MERGED allowance divides a share of the memory budget between kinds of work. Each kind waits
+// only for its own, so a cache or a long upload cannot block short work. All of them count in the
+// share's use.
 
 // Allowance is a part of a share with a queue of its own. A nil Allowance has no limit.
 type Allowance struct {
-	whole, own *budget.Share
+	whole, own *Share
 }
 
-// Of returns a percentage of a share, which may be nil.
-func Of(share *budget.Share, percent int64) *Allowance {
+// NewAllowance returns a percentage of a share, which may be nil.
+func NewAllowance(share *Share, percent int64) *Allowance {
 	if share == nil {
 		return nil
 	}
-	return &Allowance{whole: share, own: budget.NewShare("", share.PlannedBytes()*percent/100)}
+	return &Allowance{whole: share, own: NewShare("", share.PlannedBytes()*percent/100)}
 }
 
 // LimitBytes returns the size of the allowance.
 func (a *Allowance) LimitBytes() int64 {
 	if a == nil {
-		return budget.Unlimited
+		return Unlimited
 	}
 	return a.own.LimitBytes()
 }
@@ -99,16 +98,16 @@ const lendingPercent = 70
 // share is mostly unused. Few brokers use all features of a share at once.
 func (h *Holding) RoomBytes() int64 {
 	if h.from == nil {
-		return budget.Unlimited
+		return Unlimited
 	}
 	spareBytes := h.from.whole.PlannedBytes()*lendingPercent/100 - h.from.whole.UsedBytes()
 	return max(h.from.LimitBytes(), h.bytes+spareBytes)
 }
 
 // LargestItemBytes bounds something that cannot be worked on in pieces, such as a batch.
-func LargestItemBytes(b *budget.Budget) int64 {
+func LargestItemBytes(b *Budget) int64 {
 	if b.LimitBytes == 0 {
-		return budget.Unlimited
+		return Unlimited
 	}
 	return b.LimitBytes / LargestItemDivisor
 }

@@ -1,4 +1,4 @@
-package footprint
+package budget
 
 import "kaas/internal/limits"
 

@@ -1,18 +1,16 @@
-package allowance
+package budget
 
 import (
 	"context"
 	"testing"
 	"testing/synctest"
-
-	"kaas/internal/budget"
 )
 
 func TestOversizedWorkTakesTurnsBesideACache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		share := budget.NewShare("", 1000)
-		work := Of(share, 10)
-		cache, first, second := Of(share, 20).Hold(), work.Hold(), work.Hold()
+		share := NewShare("", 1000)
+		work := NewAllowance(share, 10)
+		cache, first, second := NewAllowance(share, 20).Hold(), work.Hold(), work.Hold()
 		cache.Set(50)
 		if room := cache.RoomBytes(); room != 700 {
 			t.Errorf("a cache alone has room for %d bytes", room)

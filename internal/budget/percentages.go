@@ -1,4 +1,4 @@
-package allowance
+package budget
 
 // The percentages of the archiver's share.
 const (

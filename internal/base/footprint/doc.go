@@ -1,2 +1,0 @@
-// Package footprint finds the memory limit and the open file limit that the process runs under.
-package footprint
