@@ -14,8 +14,8 @@ import (
 	"kaas/auth/quota"
 	"kaas/broker/errcode"
 	"kaas/codec"
-	"kaas/internal/base/millis"
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/logstore"
 	"kaas/meta"
@@ -200,7 +200,7 @@ func refusing[Q kmsg.Request, P kmsg.Response](
 // deadline bounds a wait by the request's timeout, by limits.AdminMaxWaitMs and
 // by the life of the pool.
 func (a *Admin) deadline(r *codec.Request, timeoutMs int32) (context.Context, context.CancelFunc) {
-	wait := millis.Duration(min(max(timeoutMs, 0), limits.AdminMaxWaitMs))
+	wait := clock.FromMillis(min(max(timeoutMs, 0), limits.AdminMaxWaitMs))
 	return context.WithDeadline(a.pool.ctx, r.ReceivedAt.Add(wait))
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"kaas/codec"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/meta"
 )
@@ -48,7 +48,7 @@ func storeWait(timeoutMs int32) time.Duration {
 	if timeoutMs <= 0 {
 		return limits.AdminStoreWait
 	}
-	timeout := millis.Duration(min(timeoutMs, limits.AdminMaxWaitMs))
+	timeout := clock.FromMillis(min(timeoutMs, limits.AdminMaxWaitMs))
 	return max(timeout-timeout/10, adminStoreMinWait)
 }
 

@@ -12,8 +12,8 @@ import (
 	"kaas/broker/purgatory"
 	"kaas/broker/served"
 	"kaas/codec"
-	"kaas/internal/base/millis"
 	"kaas/internal/bufpool"
+	"kaas/internal/clock"
 	"kaas/internal/delay"
 	"kaas/internal/limits"
 	"kaas/logstore"
@@ -185,7 +185,7 @@ func (b *Broker) handleFetch(request *codec.Request) {
 	o.maxBytes = int(min(view.MaxBytes, b.Config.FetchMaxBytes, c.quota.MaxFetchBytes()))
 	o.minBytes = min(int(view.MinBytes), o.maxBytes, copyBytes)
 	o.limitBytes = min(max(c.quotaLimitBytes(), o.minBytes), copyBytes)
-	o.maxWait = millis.Duration(view.MaxWaitMs)
+	o.maxWait = clock.FromMillis(view.MaxWaitMs)
 	o.parked.Own()
 	if code := o.openSession(&view, session); code != nil {
 		o.respondError(code)

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"kaas/broker/served"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/logstore/remotelog"
 )
 
@@ -73,6 +73,6 @@ func (o *fetchOperation) allowForDownloads() {
 	if o.linked || o.readable > 0 {
 		return
 	}
-	o.maxWait = max(o.maxWait, millis.Duration(o.broker.Config.CurrentRemoteFetchMaxWaitMs()))
+	o.maxWait = max(o.maxWait, clock.FromMillis(o.broker.Config.CurrentRemoteFetchMaxWaitMs()))
 	o.minBytes = max(o.minBytes, 1)
 }

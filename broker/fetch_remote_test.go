@@ -17,7 +17,7 @@ import (
 
 	"kaas/broker/served"
 	"kaas/codec/batch"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -180,7 +180,7 @@ func TestFetchWithoutAWaitWaitsForTheBucket(t *testing.T) {
 	spec.maxWait, spec.minBytes = 0, 0
 	request, began := fetchOf(t, b, spec), time.Now()
 	wantFetched(t, request, send(t, b, testConnection(), request), "0: 1:")
-	if took := time.Since(began); took < millis.Duration(b.Config.CurrentRemoteFetchMaxWaitMs()) {
+	if took := time.Since(began); took < clock.FromMillis(b.Config.CurrentRemoteFetchMaxWaitMs()) {
 		t.Errorf("answered after %v", took)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/monotonic"
 	"kaas/internal/base/schematopic"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -31,7 +31,7 @@ type autoCreator struct {
 	Logger *slog.Logger
 
 	// stalledUntilMs: a reply waited in vain; until then the others hardly wait
-	// (wait). monotonic.Millis, 0 at first. A single word: whichever of several writers
+	// (wait). clock.MonotonicMillis, 0 at first. A single word: whichever of several writers
 	// comes last is as good as the others.
 	stalledUntilMs atomic.Int64
 	failures       obs.Limited // clients ask again and again
@@ -46,7 +46,7 @@ func (t *autoCreator) Create(creator meta.TopicCreator, names []string) {
 		partitions, overrides := t.shape(name)
 		err := creator.EnsureTopic(ctx, name, partitions, overrides)
 		if errors.Is(err, context.DeadlineExceeded) {
-			t.stalledUntilMs.Store(monotonic.Millis(t.Clock()) + autoCreateStalledMs)
+			t.stalledUntilMs.Store(clock.MonotonicMillis(t.Clock()) + autoCreateStalledMs)
 		}
 		if err != nil {
 			t.failures.Warn(t.Logger, "a topic could not be created on first use", "topic", name, "error", err)
@@ -59,7 +59,7 @@ func (t *autoCreator) Create(creator meta.TopicCreator, names []string) {
 // come to be (a full disk), one reply in autoCreateStalledMs waits long, and
 // the others answer nearly at once, as Kafka's always do.
 func (t *autoCreator) wait() time.Duration {
-	if monotonic.Millis(t.Clock()) < t.stalledUntilMs.Load() {
+	if clock.MonotonicMillis(t.Clock()) < t.stalledUntilMs.Load() {
 		return autoCreateStalledWaitMs * time.Millisecond
 	}
 	return limits.AutoCreateWaitMs * time.Millisecond

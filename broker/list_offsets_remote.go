@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/logstore"
 	"kaas/logstore/remotelog"
@@ -100,13 +100,13 @@ func (l *listOffsets) respondAfterDownloads(response *kmsg.ListOffsetsResponse) 
 
 func (l *listOffsets) remoteTimeout() time.Duration {
 	if l.message.Version >= listOffsetsWithTimeout && l.message.TimeoutMillis > 0 {
-		return millis.Duration(l.message.TimeoutMillis)
+		return clock.FromMillis(l.message.TimeoutMillis)
 	}
 	return l.broker.remoteLookupTimeout()
 }
 
 func (b *Broker) remoteLookupTimeout() time.Duration {
-	return millis.Duration(b.Config.CurrentRemoteListOffsetsTimeoutMs())
+	return clock.FromMillis(b.Config.CurrentRemoteListOffsetsTimeoutMs())
 }
 
 func (r *remoteLookups) run(ctx context.Context, lookup *remoteLookup, isolation logstore.Isolation, answer *kmsg.ListOffsetsResponseTopicPartition) error {

@@ -6,7 +6,7 @@ import (
 
 	"kaas/auth"
 	"kaas/auth/sasl"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/netio"
 )
@@ -107,7 +107,7 @@ func (b *Broker) authenticationFailed(state *connection, software string, closin
 		respond()
 		closing.CloseConn(cause)
 	}
-	delay := millis.Duration(b.Config.ConnectionFailedAuthenticationDelayMs)
+	delay := clock.FromMillis(b.Config.ConnectionFailedAuthenticationDelayMs)
 	if delay <= 0 {
 		end()
 		return

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/logstore"
 )
@@ -24,7 +24,7 @@ const (
 // appended goes on when every partition has its offsets or its error.
 func (o *produceOperation) appended() {
 	if o.acks == -1 {
-		o.awaitCommits(millis.Duration(o.timeoutMs))
+		o.awaitCommits(clock.FromMillis(o.timeoutMs))
 		return
 	}
 	o.pending.Store(1)

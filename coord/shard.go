@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/millis"
 	"kaas/internal/clock"
 	"kaas/internal/contain"
 )
@@ -369,7 +368,7 @@ func (s *shard[M]) wait(core *core, timer *time.Timer) {
 		wait = coordIdle
 	}
 	if atMs, ok := core.timers.next(); ok {
-		wait = min(wait, millis.Duration(atMs-s.runtime.nowMs()))
+		wait = min(wait, clock.FromMillis(atMs-s.runtime.nowMs()))
 	}
 	timer.Reset(wait)
 	select {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/partition"
@@ -47,7 +47,7 @@ func TestEditsKeepTheSizeRight(t *testing.T) {
 // A log may fail while it is being edited. Its recovery must then find the list that it had.
 func TestEditOfAFailedLogChangesNothing(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory(t), func(o *Options) { o.ReopenIntervalMs = millis.Never })
+	h := start(t, inMemory(t), func(o *Options) { o.ReopenIntervalMs = clock.Never })
 	p := h.partition("t")
 	put(t, p, records("a"))
 	succeed(t, roll(p, h.s.nowMs()))

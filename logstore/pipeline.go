@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/millis"
 	"kaas/internal/base/uncached"
+	"kaas/internal/clock"
 	"kaas/internal/storage/policy"
 	"kaas/internal/storage/tail"
 	"kaas/internal/vfs"
@@ -66,7 +66,7 @@ const sealWithin = time.Second
 
 // checkpointWithin is that time for a checkpoint. A recovery reads what was appended since its start.
 func (s *Store) checkpointWithin() time.Duration {
-	return min(millis.Duration(s.options.CheckpointIntervalMs), time.Minute) / 2
+	return min(clock.FromMillis(s.options.CheckpointIntervalMs), time.Minute) / 2
 }
 
 // paced runs work for each log, at the pace of its volume.

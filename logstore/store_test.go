@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/crc32c"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
@@ -55,7 +55,7 @@ func start(t testing.TB, change ...func(*Options)) *harness {
 	logs := new(logBuffer)
 	h := &harness{t: t, logs: logs, o: Options{JournalBytes: -1, ProbeIntervalMs: -1, Dirs: []string{t.TempDir()}, Logger: slog.New(slog.NewTextHandler(logs, nil))}}
 	// The tests' records are from 1970, so retention would delete them in a test that runs for long.
-	h.o.InitialDelayMs = millis.Never
+	h.o.InitialDelayMs = clock.Never
 	for _, c := range change {
 		c(&h.o)
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/monotonic"
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 )
 
 // Kafka cannot be asked what has changed, and one topic's configuration is about 1.5 KB. Read in
@@ -47,10 +47,10 @@ func (m sourceMetadata) sizeBytes() (sum int) {
 }
 
 // AskFresh lifts the budgets for a moment, because a promotion must not miss a late change.
-func (c *Copier) AskFresh() { c.freshAsked.Store(monotonic.Millis(time.Now())) }
+func (c *Copier) AskFresh() { c.freshAsked.Store(clock.MonotonicMillis(time.Now())) }
 
 func (c *Copier) wantsFresh() bool {
-	return monotonic.Millis(time.Now())-c.freshAsked.Load() < freshTime.Milliseconds()
+	return clock.MonotonicMillis(time.Now())-c.freshAsked.Load() < freshTime.Milliseconds()
 }
 
 // catalog is the syncer's view of the source's topics and their configuration.

@@ -23,8 +23,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/millis"
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 	"kaas/internal/mirror/topicid"
 	"kaas/logstore"
 	"kaas/logstore/cleaner"
@@ -109,7 +109,7 @@ func New(o Options) (*Copier, error) {
 	c := &Copier{
 		o:            o,
 		throttle:     cleaner.NewThrottle(float64(o.Config.MirrorMaxBytesPerSecond)),
-		syncInterval: millis.Duration(o.Config.MirrorSyncIntervalMs),
+		syncInterval: clock.FromMillis(o.Config.MirrorSyncIntervalMs),
 		wakeLocal:    make(chan struct{}, 1),
 		wakeWatcher:  make(chan struct{}, 1),
 		summary:      report.Report{Broker: o.Config.NodeID},

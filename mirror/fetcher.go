@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/millis"
 	"kaas/internal/clock"
 	"kaas/internal/contain"
 )
@@ -123,7 +122,7 @@ func (f *fetcher) send(ctx context.Context, request *fetchRequest) (*kmsg.FetchR
 	response, _ := received.(*kmsg.FetchResponse)
 	if err == nil {
 		if throttleMs, afterResponse := response.Throttle(); afterResponse {
-			f.throttledUntil = time.Now().Add(millis.Duration(throttleMs))
+			f.throttledUntil = time.Now().Add(clock.FromMillis(throttleMs))
 		}
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/monotonic"
 	"kaas/internal/bufpool"
+	"kaas/internal/clock"
 	"kaas/internal/delay"
 	"kaas/internal/limits"
 )
@@ -78,7 +78,7 @@ type Conn struct {
 	transferredBytes int64                       // in both directions
 	lastActiveMs     int64                       // of the server's clock: a byte came or went
 	closing          atomic.Pointer[closeReason] // set once, by any goroutine
-	mutedUntil       atomic.Int64                // monotonic.Nanos, 0: not muted. Any goroutine
+	mutedUntil       atomic.Int64                // clock.MonotonicNanos, 0: not muted. Any goroutine
 	scheduled        atomic.Bool                 // in the loop's ready list, or inside its own event; see loop.go
 	writable         atomic.Bool                 // the write poller saw room
 	hasSent          bool                        // a byte
@@ -160,7 +160,7 @@ func (c *Conn) Mute(d time.Duration) {
 		c.schedule()
 		return
 	}
-	until := monotonic.Nanos(time.Now().Add(d))
+	until := clock.MonotonicNanos(time.Now().Add(d))
 	for {
 		earlier := c.mutedUntil.Load()
 		if earlier >= until {
@@ -342,7 +342,7 @@ func (c *Conn) muted() bool {
 	if until == 0 {
 		return false
 	}
-	left := time.Duration(until - monotonic.Nanos(time.Now()))
+	left := time.Duration(until - clock.MonotonicNanos(time.Now()))
 	if left <= 0 {
 		c.mutedUntil.CompareAndSwap(until, 0)
 		return false

@@ -13,9 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/millis"
-	"kaas/internal/base/monotonic"
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/internal/loopback"
 )
@@ -128,7 +127,7 @@ func Start(config Config) (*Server, error) {
 	if config.ConnectionLimits != nil {
 		s.quota.setLimits(*config.ConnectionLimits)
 	}
-	s.nowMs.Store(monotonic.Millis(time.Now()))
+	s.nowMs.Store(clock.MonotonicMillis(time.Now()))
 	if err := s.listenAll(); err != nil {
 		return nil, errors.Join(err, s.closeListeners())
 	}
@@ -337,7 +336,7 @@ func (s *Server) janitor() {
 	if idle := s.config.ConnectionsMaxIdleMs; idle > 0 {
 		every = min(max(idle/10, shortest), longest)
 	}
-	ticker := time.NewTicker(millis.Duration(every))
+	ticker := time.NewTicker(clock.FromMillis(every))
 	defer ticker.Stop()
 	reviewInterval := cmp.Or(s.config.reviewInterval, netReviewInterval)
 	var reviewDue <-chan time.Time
@@ -354,7 +353,7 @@ func (s *Server) janitor() {
 				s.watchPressure()
 			}
 		case <-ticker.C:
-			s.nowMs.Store(monotonic.Millis(time.Now()))
+			s.nowMs.Store(clock.MonotonicMillis(time.Now()))
 			s.quota.recheck()
 			for _, l := range s.listeners {
 				s.sizeFirstWindows(l)

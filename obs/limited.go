@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/monotonic"
+	"kaas/internal/clock"
 )
 
 // Limited is a rate limit for log lines that a peer can cause: one line per
@@ -33,7 +33,7 @@ func (l *Limited) Allow(now time.Time) (ok bool, dropped int64) {
 	if every == 0 {
 		every = time.Second
 	}
-	next, nowNs := l.nextNs.Load(), monotonic.Nanos(now)
+	next, nowNs := l.nextNs.Load(), clock.MonotonicNanos(now)
 	if nowNs < next || !l.nextNs.CompareAndSwap(next, nowNs+int64(every)) {
 		l.dropped.Add(1)
 		return false, 0

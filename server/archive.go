@@ -12,7 +12,7 @@ import (
 	"kaas/archive/backup"
 	"kaas/archive/bucket"
 	"kaas/cluster/assignment"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/internal/objstore"
 )
@@ -42,7 +42,7 @@ func (s *Server) openBucket(context.Context) error {
 }
 
 func (s *Server) backupInterval() time.Duration {
-	return millis.Duration(s.config.ObjectStorageIntervalMs)
+	return clock.FromMillis(s.config.ObjectStorageIntervalMs)
 }
 
 // prepareArchiver comes before the network, so that the last cut of a stop has every acknowledged record.
@@ -53,7 +53,7 @@ func (s *Server) prepareArchiver(context.Context) error {
 	}
 	options := backup.ArchiverOptions{
 		Store: s.bucket, LogDirs: s.config.LogDirs, Logger: s.logger, Interval: s.backupInterval(), Hold: s.broker.HoldTransactions,
-		RestoreWindow: max(millis.Duration(s.config.ObjectStorageRestoreWindowMs), time.Millisecond), // 0 would be the default
+		RestoreWindow: max(clock.FromMillis(s.config.ObjectStorageRestoreWindowMs), time.Millisecond), // 0 would be the default
 		Tiering:       s.config.RemoteLogStorageSystemEnable,
 		Memory:        s.memory,
 		Flush:         s.store.WriteBuffered,

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/millis"
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 	"kaas/obs"
 )
 
@@ -181,7 +181,7 @@ func (c *httpConnection) inspect() (silent time.Duration, unread bool) {
 	}
 	_ = raw.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			silent = millis.Duration(info.Last_data_sent)
+			silent = clock.FromMillis(info.Last_data_sent)
 		}
 		bytes, err := unix.IoctlGetInt(int(fd), unix.SIOCINQ)
 		unread = err == nil && bytes > 0

@@ -10,7 +10,7 @@ import (
 	"kaas/auth/oauth"
 	"kaas/auth/sasl"
 	"kaas/auth/scram"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/meta/config"
 	"kaas/meta/jaas"
 )
@@ -91,7 +91,7 @@ func (s *Server) mechanismsOf(l *logins, listener string) (m *sasl.Mechanisms, e
 	m.Refusal = s.users.Refusal
 	for _, mechanism := range m.Enabled {
 		own := settings.ForMechanism(mechanism)
-		m.MaxReauthOf[mechanism] = millis.Duration(own.Int("connections.max.reauth.ms"))
+		m.MaxReauthOf[mechanism] = clock.FromMillis(own.Int("connections.max.reauth.ms"))
 		if mechanism == sasl.MechanismPlain {
 			m.PlainUsers, err = sasl.ParsePlainUsers(own.Get(jaasKey))
 		} else {
@@ -123,8 +123,8 @@ func oauthOptions(c config.ListenerConfig) oauth.Options {
 	const prefix, jwks = "sasl.oauthbearer.", "sasl.oauthbearer.jwks.endpoint."
 	return oauth.Options{
 		URL: c.Get(jwks + "url"), CAFile: c.Get(jwks + "ca.location"), TokenFile: c.Get(jwks + "token.location"),
-		Refresh: millis.Duration(c.Int(jwks + "refresh.ms")),
-		Backoff: millis.Duration(c.Int(jwks + "retry.backoff.ms")), MaxBackoff: millis.Duration(c.Int(jwks + "retry.backoff.max.ms")),
+		Refresh: clock.FromMillis(c.Int(jwks + "refresh.ms")),
+		Backoff: clock.FromMillis(c.Int(jwks + "retry.backoff.ms")), MaxBackoff: clock.FromMillis(c.Int(jwks + "retry.backoff.max.ms")),
 		Issuer: c.Get(prefix + "expected.issuer"), AnyIssuer: c.Bool(prefix + "allow.unverified.issuer"),
 		Audiences: c.List(prefix + "expected.audience"), AnyAudience: c.Bool(prefix + "allow.unverified.audience"),
 		SubjectClaim: c.Get(prefix + "sub.claim.name"), ScopeClaim: c.Get(prefix + "scope.claim.name"),

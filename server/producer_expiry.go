@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 )
 
 // startProducerExpiry looks for idle producers every producer.id.expiration.check.interval.ms.
 func (s *Server) startProducerExpiry(context.Context) error {
-	ticker := time.NewTicker(millis.Duration(s.config.ProducerIDExpirationCheckIntervalMs))
+	ticker := time.NewTicker(clock.FromMillis(s.config.ProducerIDExpirationCheckIntervalMs))
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)

@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/logstore/layout"
 )
 
@@ -11,7 +11,7 @@ import (
 func (s *Server) startScrub() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
-	interval := millis.Duration(s.config.LogScrubIntervalMs)
+	interval := clock.FromMillis(s.config.LogScrubIntervalMs)
 	store, rate := s.store, s.config.LogScrubIOMaxBytesPerSecond
 	go func() {
 		defer close(done)

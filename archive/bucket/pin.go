@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"kaas/internal/base/absence"
-	"kaas/internal/base/monotonic"
+	"kaas/internal/clock"
 	"kaas/internal/objstore"
 	"kaas/meta"
 )
@@ -132,7 +132,7 @@ func (w *Writer) awaitsPin(c *Cut) (bool, error) {
 	}
 	// A clock that was set forward must not take the pin from a command that still runs.
 	now := time.Now()
-	stepped := time.Duration(max(now.UnixNano()-monotonic.Nanos(now), 0))
+	stepped := time.Duration(max(now.UnixNano()-clock.MonotonicNanos(now), 0))
 	for _, pin := range pins {
 		lacking := pin.Partitions
 		for _, p := range c.Partitions {

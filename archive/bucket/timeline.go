@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/objstore"
 )
 
@@ -117,7 +117,7 @@ func (t *timeline) upTo(at time.Time) ([]listed, error) {
 	}
 	format := func(timeMs int64) string { return time.UnixMilli(timeMs).UTC().Format("2006-01-02T15:04:05.000Z") }
 	return nil, errorf(ErrTooOld, "%s has no cut at or before %s. Its restore window (object.storage.restore.window.ms) is %v, and has the cuts from %s to %s",
-		t.store, format(at.UnixMilli()), millis.Duration(t.head.windowMs), format(points[0].timeMs), format(t.newest().timeMs))
+		t.store, format(at.UnixMilli()), clock.FromMillis(t.head.windowMs), format(points[0].timeMs), format(t.newest().timeMs))
 }
 
 // CutInfo describes a restorable cut.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/internal/objstore"
 )
@@ -83,7 +83,7 @@ func (w *Writer) begin(ctx context.Context, base *manifest, newest listed) (*Wri
 	if w.window < 0 && base == nil {
 		w.window = limits.BucketRestoreWindow
 	} else if w.window < 0 {
-		w.window = millis.Duration(base.windowMs)
+		w.window = clock.FromMillis(base.windowMs)
 	}
 	w.last, w.baseTime = base, w.clock()
 	if base != nil {

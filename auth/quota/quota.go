@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/monotonic"
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 )
 
@@ -104,7 +104,7 @@ func (b *bucket) full(now time.Time) bool {
 // refill adds what has come since, up to the burst.
 // +checklocks:b.mu
 func (b *bucket) refill(rate float64, now time.Time) {
-	at := monotonic.Nanos(now)
+	at := clock.MonotonicNanos(now)
 	if at > b.lastNs {
 		b.balance = min(b.burst, b.balance+float64(at-b.lastNs)/float64(time.Second)*rate)
 		b.lastNs = at
@@ -129,7 +129,7 @@ func (b *bucket) set(kind Kind, rate float64, now time.Time) {
 	case before == rate:
 		return
 	case before == 0:
-		b.balance, b.lastNs = burst, monotonic.Nanos(now)
+		b.balance, b.lastNs = burst, clock.MonotonicNanos(now)
 	default:
 		b.refill(before, now)
 		b.balance = b.balance / before * rate

@@ -15,7 +15,7 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/coord/share"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/logstore"
 	"kaas/meta"
@@ -43,7 +43,7 @@ func (c *Coordinators) ShareState() share.Store { return c.shares.client }
 
 func (c *Coordinators) addShareKind() {
 	s := &shareState{c: c}
-	s.client = share.NewClient(s, millis.Duration(c.config.ShareCoordinatorWriteTimeoutMs))
+	s.client = share.NewClient(s, clock.FromMillis(c.config.ShareCoordinatorWriteTimeoutMs))
 	s.shards = addKind(c, s.newMachine, &kind{
 		name: "share", topic: meta.ShareGroupStateTopic, keyType: coordinatorShare, errorCode: share.ErrorCode, checkKey: c.checkShareKey,
 	})

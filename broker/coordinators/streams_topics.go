@@ -12,7 +12,7 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/obs"
@@ -100,7 +100,7 @@ func (c *Coordinators) createInternalTopics(r *codec.Request, groupID string, mi
 	}
 	key := attemptKey{groupID, r.Session.Principal}
 	if c.topicAttempts.begin(key, missing, c.clock()) {
-		c.attemptTopics(r, key, missing, 2*millis.Duration(response.HeartbeatIntervalMillis))
+		c.attemptTopics(r, key, missing, 2*clock.FromMillis(response.HeartbeatIntervalMillis))
 	}
 	if reason := c.topicAttempts.reason(key); reason != "" {
 		for i := range response.Status {

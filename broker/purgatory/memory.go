@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/monotonic"
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 )
 
 const (
@@ -70,7 +70,7 @@ func (m *Memory) Release(bytes int64) {
 // Pause counts a request that did not fit, and returns for how long its connection must be muted.
 func (m *Memory) Pause(partitions int, maxWait time.Duration) time.Duration {
 	m.Requests.CountEvictions(1)
-	now := monotonic.Nanos(time.Now())
+	now := clock.MonotonicNanos(time.Now())
 	pause := time.Duration(max(m.pacedUntil.Load()-now, 0))
 	pause += unparkedRequestTime + time.Duration(partitions)*unparkedPartitionTime
 	pause = min(pause, maxPause)

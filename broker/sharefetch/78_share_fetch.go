@@ -11,7 +11,7 @@ import (
 	"kaas/broker/served"
 	"kaas/codec"
 	"kaas/coord/share"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 )
 
 // ShareFetch (key 78), v1 to v2.
@@ -124,7 +124,7 @@ func (o *operation) readLimits(m *kmsg.ShareFetchRequest, copyBytes int) {
 		o.maxBytes = min(o.maxBytes, fetchreply.CopyLimitBytes(o.request))
 	}
 	o.minBytes = min(int(m.MinBytes), o.maxBytes)
-	o.maxWait = millis.Duration(m.MaxWaitMillis)
+	o.maxWait = clock.FromMillis(m.MaxWaitMillis)
 }
 
 // beginFetch starts with another partition at each epoch, so that each gets its turn.

@@ -12,7 +12,7 @@ import (
 	"kaas/broker/served"
 	"kaas/codec/batch"
 	"kaas/coord/share"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/logstore"
 	"kaas/logstore/remotelog"
 )
@@ -139,7 +139,7 @@ func (o *operation) readFailed(p *item, err error) {
 	}
 	s.Host.WakeAfterDownload(p.partition, pending.Done())
 	if !o.linked { // like a Fetch, it waits at least remote.fetch.max.wait.ms, or the client would spin
-		o.maxWait = max(o.maxWait, millis.Duration(s.Config.CurrentRemoteFetchMaxWaitMs()))
+		o.maxWait = max(o.maxWait, clock.FromMillis(s.Config.CurrentRemoteFetchMaxWaitMs()))
 		o.minBytes = max(o.minBytes, 1)
 	}
 }

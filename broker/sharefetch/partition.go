@@ -11,7 +11,7 @@ import (
 	"kaas/broker/purgatory"
 	"kaas/broker/served"
 	"kaas/coord/share"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/internal/delay"
 	"kaas/logstore"
@@ -266,7 +266,7 @@ func (sp *sharePartition) setTimer() {
 		atMs = nowMs + sp.server.idleTime.Milliseconds()
 	}
 	sp.timerMs = atMs
-	wait := millis.Duration(atMs - nowMs)
+	wait := clock.FromMillis(atMs - nowMs)
 	if sp.timer == nil {
 		sp.timer = time.AfterFunc(wait, sp.onTimer)
 	} else {

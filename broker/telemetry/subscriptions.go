@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/millis"
 	"kaas/internal/boundedregex"
+	"kaas/internal/clock"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -108,7 +108,7 @@ func (set *subscriptionSet) match(id meta.UUID, c *client) *subscription {
 }
 
 func (s *subscription) interval() time.Duration {
-	return millis.Duration(s.intervalMs)
+	return clock.FromMillis(s.intervalMs)
 }
 
 func (s *subscription) wants(metric string) bool {

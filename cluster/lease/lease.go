@@ -27,7 +27,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/k8s/election"
 	"kaas/internal/limits"
 	"kaas/internal/lineage"
@@ -130,9 +130,9 @@ func Start(client *client.Client, o assignment.LeaseOptions) *Lease {
 
 // timing adjusts the keys instead of refusing them, since a standalone broker accepts any value.
 func timing(cfg *config.Broker) (session, heartbeat time.Duration) {
-	session = millis.Duration(cfg.BrokerSessionTimeoutMs)
+	session = clock.FromMillis(cfg.BrokerSessionTimeoutMs)
 	session = max((session + time.Second - 1).Truncate(time.Second), limits.BrokerMinSession)
-	heartbeat = millis.Duration(cfg.BrokerHeartbeatIntervalMs)
+	heartbeat = clock.FromMillis(cfg.BrokerHeartbeatIntervalMs)
 	return session, min(max(heartbeat, limits.BrokerMinHeartbeat), session/4)
 }
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/monotonic"
+	"kaas/internal/clock"
 )
 
 // removalAges measures the timeouts that begin at a time in the assignment log. Such a time is
@@ -23,7 +23,7 @@ type reading struct{ wall, monotonic int64 }
 
 func (m *Manager) readClocks() reading {
 	now := m.options.Clock()
-	return reading{now.UnixNano(), monotonic.Nanos(now)}
+	return reading{now.UnixNano(), clock.MonotonicNanos(now)}
 }
 
 // age returns the time since a time of a Removal.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/meta"
 )
 
@@ -55,10 +55,10 @@ func Assigned(state *assignment.State) iter.Seq[Item] {
 
 // Expiry is when the topic is purged with this topic.trash.retention.ms; false means never.
 func (it Item) Expiry(retentionMs int64) (time.Time, bool) {
-	if it.Keep || retentionMs < 0 || retentionMs >= millis.Never {
+	if it.Keep || retentionMs < 0 || retentionMs >= clock.Never {
 		return time.Time{}, false
 	}
-	return it.RemovedAt.Add(millis.Duration(retentionMs)), true
+	return it.RemovedAt.Add(clock.FromMillis(retentionMs)), true
 }
 
 func oldestFirst(a, b Item) int {

@@ -16,7 +16,7 @@ import (
 	"kaas/archive/kuberestore"
 	"kaas/cmd/kaas/doctor"
 	"kaas/internal/base/absence"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/objstore"
 	"kaas/internal/vfs"
 	"kaas/kube/client"
@@ -156,7 +156,7 @@ func (f *restoreFlags) restore(ctx context.Context, cmd *cobra.Command, o backup
 		fmt.Fprintf(o.Progress, "the configuration names no bucket, so this is a copy and leaves %s alone; "+
 			"to continue that backup, restore with object.storage.url=%[1]s\n", o.Bucket)
 	}
-	o.Interval = millis.Duration(cfg.ObjectStorageIntervalMs)
+	o.Interval = clock.FromMillis(cfg.ObjectStorageIntervalMs)
 	if f.kubernetes {
 		client, err := client.Connect(f.connection)
 		if err != nil {

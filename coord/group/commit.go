@@ -2,7 +2,7 @@ package group
 
 import (
 	"kaas/coord"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -29,7 +29,7 @@ func (m *Machine) OffsetCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest, don
 	response := CommitResponse(req, 0)
 	expireMs := noExpiry
 	if req.Version >= commitRetentionFrom && req.Version <= commitRetentionTo && req.RetentionTimeMillis >= 0 {
-		expireMs = millis.After(t.WallMs, req.RetentionTimeMillis)
+		expireMs = clock.AddMillis(t.WallMs, req.RetentionTimeMillis)
 	}
 	b := commitBatch{group: req.Group, room: t.Room()}
 	for i := range req.Topics {

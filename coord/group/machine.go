@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -76,7 +76,7 @@ func (m *Machine) Loaded(t *coord.Turn) {
 	}
 	m.usage.memory.Loaded()
 	m.clock.skewMs = t.WallMs - t.NowMs
-	t.Schedule(&m.retention, millis.After(t.NowMs, m.config.RetentionCheckIntervalMs))
+	t.Schedule(&m.retention, clock.AddMillis(t.NowMs, m.config.RetentionCheckIntervalMs))
 }
 
 // Unloaded answers every request that waits for a rebalance or for the share coordinator.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 )
 
 const (
@@ -70,7 +70,7 @@ func (m *Machine) sweep(t *coord.Turn) {
 // checkRetention begins the walk for expired offsets, every
 // offsets.retention.check.interval.ms.
 func (m *Machine) checkRetention(t *coord.Turn) {
-	t.Schedule(&m.retention, millis.After(t.NowMs, m.config.RetentionCheckIntervalMs))
+	t.Schedule(&m.retention, clock.AddMillis(t.NowMs, m.config.RetentionCheckIntervalMs))
 	m.transactions.expire(t.NowMs)
 	m.begin(t, m.expire)
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"kaas/coord"
-	"kaas/internal/base/millis"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
 )
@@ -62,7 +61,7 @@ func (m *Machine) MarkersWritten(t *coord.Turn, markers Markers, results []Marke
 	}
 	backoff := clock.Backoff{
 		First: limits.TxnMarkerRetryFirstMs * time.Millisecond,
-		Max:   millis.Duration(cmp.Or(m.config.MarkerRetryMaxMs, limits.TxnMarkerRetryMaxMs)),
+		Max:   clock.FromMillis(cmp.Or(m.config.MarkerRetryMaxMs, limits.TxnMarkerRetryMaxMs)),
 	}
 	t.Schedule(&x.retry, t.NowMs+backoff.Delay(x.retries).Milliseconds())
 	x.retries++

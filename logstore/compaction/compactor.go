@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/millis"
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/partition"
@@ -177,7 +177,7 @@ func (c *Compactor) run() {
 		if c.CleanDirtiest() {
 			continue
 		}
-		timer.Reset(millis.Duration(backoffMs))
+		timer.Reset(clock.FromMillis(backoffMs))
 		c.sleep(timer.C, changed)
 	}
 }

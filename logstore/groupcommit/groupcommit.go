@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 )
 
 // The values of Task.state. Enqueue changes idle to queued and running to again, without a lock. The
@@ -469,11 +469,11 @@ func (c *Committer) Delay(p *Task, dueMs int64) {
 	c.delayed[p] = dueMs
 	c.delays.Store(int64(len(c.delayed)))
 	if c.timer == nil {
-		c.timer = time.AfterFunc(millis.Duration(dueMs-c.now()), c.due)
+		c.timer = time.AfterFunc(clock.FromMillis(dueMs-c.now()), c.due)
 		c.timerMs = dueMs
 	} else if dueMs < c.timerMs || c.timerMs == 0 {
 		c.timerMs = dueMs
-		c.timer.Reset(millis.Duration(dueMs - c.now()))
+		c.timer.Reset(clock.FromMillis(dueMs - c.now()))
 	}
 }
 
@@ -493,7 +493,7 @@ func (c *Committer) due() {
 	}
 	c.delays.Store(int64(len(c.delayed)))
 	if c.timerMs != 0 {
-		c.timer.Reset(millis.Duration(c.timerMs - now))
+		c.timer.Reset(clock.FromMillis(c.timerMs - now))
 	}
 	c.mu.Unlock()
 	for _, p := range ready {

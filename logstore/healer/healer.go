@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 
-	"kaas/internal/base/millis"
 	"kaas/internal/clock"
 )
 
@@ -56,8 +55,8 @@ func (h *Healer[K]) Wait() { h.work.Wait() }
 func (h *Healer[K]) run(k K) {
 	defer h.forget(k)
 	backoff := clock.Backoff{
-		First: millis.Duration(h.pauseMs),
-		Max:   millis.Duration(h.maxPauseMs),
+		First: clock.FromMillis(h.pauseMs),
+		Max:   clock.FromMillis(h.maxPauseMs),
 	}
 	for clock.Sleep(h.ctx, backoff.Next()) {
 		if !h.try(k) {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/logstore/segment"
 )
 
@@ -163,14 +163,14 @@ func (j *Janitor[P]) Remove(dir string) {
 
 func (j *Janitor[P]) run() {
 	c := &j.chores
-	checkpoint := time.NewTicker(millis.Duration(c.CheckpointMs))
+	checkpoint := time.NewTicker(clock.FromMillis(c.CheckpointMs))
 	defer checkpoint.Stop()
 	checkpointDue := checkpoint.C
 	if c.Each != nil {
 		checkpointDue = nil
 		j.running.Go(func() { j.checkpoints(checkpoint.C) })
 	}
-	retention := time.NewTimer(millis.Duration(c.FirstRetentionMs))
+	retention := time.NewTimer(clock.FromMillis(c.FirstRetentionMs))
 	defer retention.Stop()
 	expiry := time.NewTimer(time.Hour)
 	defer expiry.Stop()
@@ -190,10 +190,10 @@ func (j *Janitor[P]) run() {
 			c.Checkpoint()
 		case <-retention.C:
 			c.Retention()
-			retention.Reset(millis.Duration(c.RetentionMs))
+			retention.Reset(clock.FromMillis(c.RetentionMs))
 		}
 		if nextMs := j.work(); nextMs > 0 {
-			expiry.Reset(millis.Duration(max(nextMs-c.UpMs(), 1)))
+			expiry.Reset(clock.FromMillis(max(nextMs-c.UpMs(), 1)))
 		}
 	}
 }

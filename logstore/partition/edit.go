@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/logstore/remote"
 	"kaas/logstore/segment"
 )
@@ -145,7 +145,7 @@ func (e Edit) deleteFiles(dropped []*segment.Segment) error {
 // file.delete.delay.ms.
 func (e Edit) ReleaseLater(dropped []*segment.Segment) {
 	env := e.log.Env
-	env.Janitor.Doom(millis.After(env.UpMs(), e.log.Config().FileDeleteDelayMs), dropped)
+	env.Janitor.Doom(clock.AddMillis(env.UpMs(), e.log.Config().FileDeleteDelayMs), dropped)
 }
 
 // Locked is an Edit that also keeps appends out. It is for a decision that the next append could

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
@@ -72,7 +72,7 @@ func (d *LogDir) EnterAppend() error {
 			return nil
 		default:
 		}
-		left := d.patience() - millis.Duration(d.env.UpMs()-d.progressMs.Load())
+		left := d.patience() - clock.FromMillis(d.env.UpMs()-d.progressMs.Load())
 		if left <= 0 {
 			return fmt.Errorf("%w: %d writes to %s do not return; is its volume frozen?",
 				ErrStalled, MaxBlockingAppends, d.Path)

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -71,7 +71,7 @@ func (p *Probe) Fault() error {
 func (p *Probe) run(intervalMs int64, changed func(error)) {
 	defer close(p.done)
 	pauseMs := intervalMs
-	timer := time.NewTimer(millis.Duration(pauseMs))
+	timer := time.NewTimer(clock.FromMillis(pauseMs))
 	defer timer.Stop()
 	for {
 		select {
@@ -87,7 +87,7 @@ func (p *Probe) run(intervalMs int64, changed func(error)) {
 		if p.failed > 0 {
 			pauseMs = min(intervalMs, probeAgainMs)
 		}
-		timer.Reset(millis.Duration(pauseMs))
+		timer.Reset(clock.FromMillis(pauseMs))
 	}
 }
 

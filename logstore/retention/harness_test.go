@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -28,7 +28,7 @@ func start(t *testing.T, change ...func(*logstore.Options)) *harness {
 		Logger:          slog.New(slog.DiscardHandler),
 		JournalBytes:    -1,
 		ProbeIntervalMs: -1,
-		InitialDelayMs:  millis.Never,
+		InitialDelayMs:  clock.Never,
 	}}
 	h.mount(vfs.NewRecording())
 	for _, c := range change {

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/crc32c"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/partition"
@@ -43,7 +43,7 @@ func (s *Scrubber) Run(ctx context.Context, interval time.Duration, bytesPerSeco
 	s.verifier.throttle = cleaner.NewThrottle(float64(bytesPerSecond))
 	s.verifier.onRead = func(bytes int) { s.ReadBytes.Add(int64(bytes)) }
 	slotMs := max(interval.Milliseconds()/slots, 1)
-	slotLength := millis.Duration(slotMs)
+	slotLength := clock.FromMillis(slotMs)
 	timer := time.NewTimer(min(slotLength, startDelay))
 	defer timer.Stop()
 	for slot, done := s.Env.NowMs()/slotMs, 1; ; slot, done = slot+1, done+1 {
@@ -58,7 +58,7 @@ func (s *Scrubber) Run(ctx context.Context, interval time.Duration, bytesPerSeco
 		}
 		// A scrub that is late, or whose clock was set, skips only whole intervals.
 		slot += (s.Env.NowMs()/slotMs - slot) / slots * slots
-		timer.Reset(min(millis.Duration((slot+1)*slotMs-s.Env.NowMs()), slotLength))
+		timer.Reset(min(clock.FromMillis((slot+1)*slotMs-s.Env.NowMs()), slotLength))
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/monotonic"
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 	"kaas/logstore/layout"
 )
 
@@ -182,7 +182,7 @@ func (e *Env) unmap(mem []byte, countedBytes int64) error {
 
 func (e *Env) unmapDue() bool {
 	crowded := e.mapMemory.FreeBytes() < e.mapMemory.UsedBytes()/3 || e.maps.Load() >= e.maxMaps
-	return crowded && monotonic.Millis(time.Now()) >= e.unmapAtMs.Load()
+	return crowded && clock.MonotonicMillis(time.Now()) >= e.unmapAtMs.Load()
 }
 
 // SweepMaps unmaps the logs that nobody is reading, if memory for page tables is short. listOf
@@ -206,7 +206,7 @@ func (e *Env) SweepMaps(partitions int, listOf func(i int) *List) {
 			}
 		}
 	}
-	e.unmapAtMs.Store(monotonic.Millis(time.Now()) + unmapPauseMs + unmapped*unmapPausePerMapMs)
+	e.unmapAtMs.Store(clock.MonotonicMillis(time.Now()) + unmapPauseMs + unmapped*unmapPausePerMapMs)
 }
 
 // detachIdleMap takes the mapping away from a segment without readers, or returns nil.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 )
 
@@ -162,7 +162,7 @@ func (c *Rules) describe(f fault, v batch.View, r *batch.Scanner, nowMs int64) s
 	case timestampOutOfRange:
 		// The subtraction overflows for Kafka's default of no lower bound, there as here.
 		return fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
-			r.TimestampMs, r.Offset, nowMs-c.TimestampBeforeMaxMs, millis.After(nowMs, c.TimestampAfterMaxMs))
+			r.TimestampMs, r.Offset, nowMs-c.TimestampBeforeMaxMs, clock.AddMillis(nowMs, c.TimestampAfterMaxMs))
 	}
 	kind, key, value := "DefaultRecord", max(r.KeyBytes, 0), max(r.ValueBytes, 0)
 	if v.Compression() != batch.None {

@@ -3,17 +3,17 @@ package config
 import (
 	"cmp"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 )
 
 // FirstRetentionMs is log.initial.task.delay.ms as a time for a timer: at least 1.
 func (b *Broker) FirstRetentionMs() int64 {
-	return min(max(b.LogInitialTaskDelayMs, 1), millis.Never)
+	return min(max(b.LogInitialTaskDelayMs, 1), clock.Never)
 }
 
 // RetentionIntervalMs is log.retention.check.interval.ms as a time for a timer.
 func (b *Broker) RetentionIntervalMs() int64 {
-	return min(b.LogRetentionCheckIntervalMs, millis.Never)
+	return min(b.LogRetentionCheckIntervalMs, clock.Never)
 }
 
 // CheckpointIntervalMs is the time between two checkpoints. One checkpoint writes both of the

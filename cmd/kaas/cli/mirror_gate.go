@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/mirror/report"
 )
 
@@ -85,7 +85,7 @@ func (g *promotionGate) obstacles(view *mirrorView, status *report.Status) (obst
 
 // whyIncomplete returns "" if the partition has all that the source had a moment ago.
 func whyIncomplete(p *report.Partition) string {
-	contactAge := millis.Duration(p.ContactAgeMs)
+	contactAge := clock.FromMillis(p.ContactAgeMs)
 	switch {
 	case p.State != report.Following && p.Reason != "":
 		return fmt.Sprintf("%s: %s", p.State, p.Reason)
@@ -115,7 +115,7 @@ func (g *promotionGate) whyUnsettled(view *mirrorView, p *report.Partition, prev
 	}
 	g.ends[name] = end
 	// Only a response of the source shows that its end has stood still.
-	contact := view.asked.Add(-millis.Duration(p.ContactAgeMs))
+	contact := view.asked.Add(-clock.FromMillis(p.ContactAgeMs))
 	switch {
 	case contact.Sub(end.since) >= mirrorQuietTime:
 		return ""
@@ -129,7 +129,7 @@ func (g *promotionGate) groupObstacles(view *mirrorView, sync *report.Sync) []st
 	if sync == nil {
 		return []string{"no broker reports that it copies the group offsets"}
 	}
-	began := view.asked.Add(-millis.Duration(sync.GroupsAgeMs))
+	began := view.asked.Add(-clock.FromMillis(sync.GroupsAgeMs))
 	if sync.GroupsAgeMs >= 0 && began.After(g.quiet) {
 		return groupsAhead(view, sync)
 	}

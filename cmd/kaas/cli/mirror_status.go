@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/mirror/report"
 )
 
@@ -118,7 +118,7 @@ func shownCount(n int64) *int64 {
 
 // shownAge returns "" for an age that is not known.
 func shownAge(ageMs int64) string {
-	age := millis.Duration(ageMs)
+	age := clock.FromMillis(ageMs)
 	switch {
 	case ageMs < 0:
 		return ""

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/console/records"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 )
 
 // TransactionStates are the states that a coordinator reports.
@@ -99,7 +99,7 @@ func (s *Session) transactions(ctx context.Context, ids []string) (list []transa
 			age = ageOf(*x.StartMs)
 		}
 		list = append(list, x)
-		rows.add(id, x.State, x.ProducerID, x.ProducerEpoch, x.Coordinator, millis.Duration(x.TimeoutMs).String(), age, partitions)
+		rows.add(id, x.State, x.ProducerID, x.ProducerEpoch, x.Coordinator, clock.FromMillis(x.TimeoutMs).String(), age, partitions)
 	}
 	return list, rows, failed
 }

@@ -10,7 +10,7 @@ import (
 
 	"kaas/cmd/kaas/cli"
 	"kaas/console/records"
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 )
 
 var consumerSyntax = syntax{
@@ -93,7 +93,7 @@ func (c *call) consumeOptions() (cli.Consume, error) {
 	}
 	if timeoutMs := c.numbers["timeout-ms"]; c.has("timeout-ms") && timeoutMs >= 0 {
 		// Only a negative one means no limit to Kafka's consumer.
-		options.IdleTimeout = millis.Duration(max(timeoutMs, 1))
+		options.IdleTimeout = clock.FromMillis(max(timeoutMs, 1))
 	}
 	_, err := c.oneOf("topic", "include")
 	err = cmp.Or(err, c.exclude("partition", "group", "include"), c.exclude("offset", "from-beginning"))

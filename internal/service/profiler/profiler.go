@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/meta/config"
 	"kaas/server/profiling"
 )
@@ -37,7 +37,7 @@ func Start(c *config.Broker, labels map[string]string, logger *slog.Logger) (sto
 		Password:             c.ProfilingPyroscopeBasicAuthPassword,
 		Labels:               labels,
 		Types:                c.ProfilingPyroscopeProfileTypes,
-		UploadInterval:       millis.Duration(c.ProfilingPyroscopeUploadIntervalMs),
+		UploadInterval:       clock.FromMillis(c.ProfilingPyroscopeUploadIntervalMs),
 		MutexProfileFraction: mutexFraction,
 		BlockProfileRateNs:   blockRateNs,
 		Logger:               logger,

@@ -1,7 +1,7 @@
 package logend
 
 import (
-	"kaas/internal/base/millis"
+	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/logstore/commit"
 )
@@ -15,7 +15,7 @@ func (e *End) FlushDue(records, flushMessages, flushMs int64, upMs func() int64)
 	if e.unflushed >= flushMessages {
 		return 0, FlushNow
 	}
-	if flushMs >= millis.Never || e.flushDueMs != 0 {
+	if flushMs >= clock.Never || e.flushDueMs != 0 {
 		return 0, FlushUnchanged
 	}
 	e.flushDueMs = upMs() + flushMs

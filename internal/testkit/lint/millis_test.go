@@ -11,7 +11,7 @@ import (
 
 func TestMillisecondsSaturate(t *testing.T) {
 	t.Parallel()
-	exempt := regexp.MustCompile(`^(bench|e2e|tools|internal/testkit|internal/base/millis)/`)
+	exempt := regexp.MustCompile(`^(bench|e2e|tools|internal/testkit|internal/clock)/`)
 	for _, f := range sources(t) {
 		if f.test || exempt.MatchString(f.path) {
 			continue

@@ -1,4 +1,4 @@
-package millis
+package clock
 
 import (
 	"math"
@@ -13,14 +13,14 @@ func TestSaturation(t *testing.T) {
 		0: 0, -1: -1, math.MaxInt32: math.MaxInt32, Never: Never,
 		1e13: Never, math.MaxInt64: Never, math.MinInt64: -Never,
 	} {
-		if got := (2 * Duration(ms)).Milliseconds(); got != 2*want {
+		if got := (2 * FromMillis(ms)).Milliseconds(); got != 2*want {
 			t.Errorf("twice %d ms is %d ms", ms, got)
 		}
-		if got := After(now.UnixMilli(), ms) - now.UnixMilli(); got != want {
+		if got := AddMillis(now.UnixMilli(), ms) - now.UnixMilli(); got != want {
 			t.Errorf("%d ms from now is in %d ms", ms, got)
 		}
 	}
-	if now.Add(Duration(math.MaxInt64)).UnixNano() < now.UnixNano() {
+	if now.Add(FromMillis(math.MaxInt64)).UnixNano() < now.UnixNano() {
 		t.Error("never lies in the past")
 	}
 }
