@@ -12,8 +12,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"kaas/internal/base/sizetext"
 	"kaas/internal/limits"
+	"kaas/internal/text"
 	"kaas/registry/serde"
 )
 
@@ -32,7 +32,7 @@ func scaled(v, step float64, units ...string) string {
 	if math.IsNaN(v) {
 		return unknown
 	}
-	return sizetext.Rounded(v, step, units...)
+	return text.Rounded(v, step, units...)
 }
 
 func formatBytes(v float64) string {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"kaas/console/records"
-	"kaas/internal/base/timetext"
+	"kaas/internal/text"
 )
 
 // consoleMergedPartitions is the most partitions of one page. Its links have an offset for each.
@@ -127,13 +127,13 @@ func parsePartition(text string, partitions int) (int32, error) {
 }
 
 // parsePosition takes a number for an offset. The offset is unset for a time, which is UTC unless it has a zone.
-func parsePosition(text string) (offset int64, timeMs *int64, _ error) {
-	if offset, err := strconv.ParseInt(text, 10, 64); err == nil && offset >= 0 {
+func parsePosition(content string) (offset int64, timeMs *int64, _ error) {
+	if offset, err := strconv.ParseInt(content, 10, 64); err == nil && offset >= 0 {
 		return offset, nil, nil
 	}
-	at, err := timetext.Parse(text, time.Now().UTC())
+	at, err := text.ParseTime(content, time.Now().UTC())
 	if err != nil {
-		return unset, nil, fmt.Errorf("%.100q is neither an offset nor a time such as 2026-01-31 12:00:00, 90m or @1769860800", text)
+		return unset, nil, fmt.Errorf("%.100q is neither an offset nor a time such as 2026-01-31 12:00:00, 90m or @1769860800", content)
 	}
 	return unset, new(max(at.UnixMilli(), 0)), nil
 }

@@ -13,9 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/sizetext"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
+	"kaas/internal/text"
 )
 
 // The size of a fetch response is known only when it arrives: a long poll mostly returns nothing,
@@ -143,12 +143,12 @@ func (c *meteredConn) admit(sizeBytes int64) error {
 	switch {
 	case sizeBytes > limits.MirrorResponseBytes && fetches:
 		return fmt.Errorf("%w: it has %s, and at most %s are read", errResponseTooLarge,
-			sizetext.MiB(sizeBytes), sizetext.MiB(limits.MirrorResponseBytes))
+			text.SizeUpToMiB(sizeBytes), text.SizeUpToMiB(limits.MirrorResponseBytes))
 	case sizeBytes > limits.MirrorResponseBytes:
 		return nil // the client refuses it, and recognizes the first bytes of TLS and HTTP
 	case neededBytes > c.intake.largestBytes:
 		return fmt.Errorf("%w: it has %s; raise the memory limit above %s", errResponseTooLarge,
-			sizetext.MiB(sizeBytes), sizetext.MiB(neededBytes*budget.LargestItemDivisor))
+			text.SizeUpToMiB(sizeBytes), text.SizeUpToMiB(neededBytes*budget.LargestItemDivisor))
 	case !fetches || sizeBytes <= minFetchBytes: // a copy that has caught up does not wait for a backlog
 		return nil
 	}

@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"kaas/internal/base/sizetext"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
+	"kaas/internal/text"
 	"kaas/internal/transfer"
 	"kaas/registry/format"
 	"kaas/registry/state"
@@ -61,15 +61,15 @@ func parsingBytes(t format.Type, textBytes int64) int64 {
 
 // admitText refuses a text in a request that could not be parsed even with an empty share. Stored
 // schemas are always parsed.
-func (m *memory) admitText(t format.Type, text string) error {
-	bytes := parsingBytes(t, int64(len(text)))
-	if bytes <= m.share.LimitBytes() || len(text) > limits.RegistrySchemaBytes {
+func (m *memory) admitText(t format.Type, content string) error {
+	bytes := parsingBytes(t, int64(len(content)))
+	if bytes <= m.share.LimitBytes() || len(content) > limits.RegistrySchemaBytes {
 		return nil // The parser names the limit that more memory does not lift.
 	}
 	m.share.CountRefusal()
 	return refuse(state.CodeTooLarge, "A schema of %d bytes can take %s to parse, and the schema registry may use %s. "+
 		"Split the schema, or give the broker more memory.",
-		len(text), sizetext.MiB(bytes), sizetext.MiB(m.share.LimitBytes()))
+		len(content), text.SizeUpToMiB(bytes), text.SizeUpToMiB(m.share.LimitBytes()))
 }
 
 // countImage only reads, unless the image has changed.

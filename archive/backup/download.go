@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/sizetext"
+	"kaas/internal/text"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
@@ -100,7 +100,7 @@ func (d *download) plan(ctx context.Context, targets []*restoredPartition) (map[
 		}
 	}
 	if presentBytes > 0 {
-		fmt.Fprintf(d.meter.out, "resuming: %s are there, and %s are left\n", sizetext.MiB(presentBytes), sizetext.MiB(d.meter.totalBytes))
+		fmt.Fprintf(d.meter.out, "resuming: %s are there, and %s are left\n", text.SizeUpToMiB(presentBytes), text.SizeUpToMiB(d.meter.totalBytes))
 	}
 	return byObject, nil
 }

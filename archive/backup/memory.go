@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/sizetext"
 	"kaas/internal/budget"
 	"kaas/internal/bufpool"
 	"kaas/internal/limits"
+	"kaas/internal/text"
 )
 
 const (
@@ -48,7 +48,7 @@ func (m readMemory) fileBytes() int {
 func (m readMemory) reserve(ctx context.Context, held *budget.Holding, sizeBytes int64) error {
 	if m.from != nil && sizeBytes > m.largestBytes {
 		return fmt.Errorf("%w of %s; raise it above %s. If no batch is that large, run kaas doctor",
-			errBatchTooLarge, sizetext.MiB(sizeBytes), sizetext.MiB(sizeBytes*budget.LargestItemDivisor))
+			errBatchTooLarge, text.SizeUpToMiB(sizeBytes), text.SizeUpToMiB(sizeBytes*budget.LargestItemDivisor))
 	}
 	if sizeBytes <= uncountedReadBytes {
 		return nil

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/sizetext"
 	"kaas/internal/clock"
 	"kaas/internal/contain"
+	"kaas/internal/text"
 )
 
 // backupProgressInterval is the time between two lines of progress.
@@ -48,9 +48,9 @@ func (m *meter) add(ctx context.Context, n int) error {
 	}
 	if now.Sub(m.reported) >= backupProgressInterval {
 		m.reported = now
-		line := sizetext.MiB(m.copiedBytes)
+		line := text.SizeUpToMiB(m.copiedBytes)
 		if m.totalBytes > 0 {
-			line += " of " + sizetext.MiB(m.totalBytes)
+			line += " of " + text.SizeUpToMiB(m.totalBytes)
 		}
 		fmt.Fprintln(m.out, line, "done")
 	}

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/sizetext"
 	"kaas/internal/limits"
 	"kaas/internal/lineage"
 	"kaas/internal/restorenote"
+	"kaas/internal/text"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -193,7 +193,7 @@ func (r *restorer) writeTargets(ctx context.Context, newest bucket.CutID, target
 		}
 	}
 	if left := remoteBytes(targets); left > 0 {
-		fmt.Fprintf(r.Progress, "%s of tiered topics stay in the bucket; the brokers need object.storage.url=%s to serve them\n", sizetext.MiB(left), r.Bucket)
+		fmt.Fprintf(r.Progress, "%s of tiered topics stay in the bucket; the brokers need object.storage.url=%s to serve them\n", text.SizeUpToMiB(left), r.Bucket)
 		if r.claims() {
 			fmt.Fprintf(r.Progress, "they are reserved for the old volume too, and do not expire until "+
 				"you run kaas backup --release %s\n", r.Bucket)

@@ -21,8 +21,8 @@ import (
 	"kaas/cluster/trash"
 	"kaas/codec/batch"
 	"kaas/internal/base/schematopic"
-	"kaas/internal/base/sizetext"
 	"kaas/internal/restorenote"
+	"kaas/internal/text"
 	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
@@ -87,7 +87,7 @@ func (t target) checkRoom(sizeBytes int64) error {
 	totalBytes, usableBytes, err := t.trash.FS.Usage(t.home)
 	if lacking := trash.Shortfall(totalBytes, usableBytes-sizeBytes); err == nil && lacking > 0 {
 		return fmt.Errorf("the topic and the coordinators' logs have %s to download, and %s needs %s more free space to take them; "+
-			"make room, or restore everything elsewhere with --copy", sizetext.MiB(sizeBytes), t.home, sizetext.MiB(lacking))
+			"make room, or restore everything elsewhere with --copy", text.SizeUpToMiB(sizeBytes), t.home, text.SizeUpToMiB(lacking))
 	}
 	return err
 }

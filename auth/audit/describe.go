@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/redact"
 	"kaas/internal/limits"
+	"kaas/internal/text"
 )
 
 // Admin requests have one shape: a few options and lists of entries, such as topics or ACLs. Their
@@ -169,8 +169,8 @@ func (d *describer) fields(v reflect.Value, withLists bool) map[string]any {
 			continue
 		}
 		if key := v.FieldByName("Name"); name == "Value" && key.Kind() == reflect.String && d.publicConfig(key.String()) {
-			if text := reflect.Indirect(field); text.Kind() == reflect.String {
-				field = reflect.ValueOf(redact.Setting(key.String(), text.String()))
+			if content := reflect.Indirect(field); content.Kind() == reflect.String {
+				field = reflect.ValueOf(text.RedactSetting(key.String(), content.String()))
 			}
 			fields["value"] = d.value("Name", field)
 		} else {

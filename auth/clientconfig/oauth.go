@@ -20,7 +20,6 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"kaas/auth/tlsconfig"
-	"kaas/internal/base/redact"
 	"kaas/internal/limits"
 	"kaas/internal/text"
 )
@@ -140,7 +139,7 @@ func requestToken(ctx context.Context, credentials *clientcredentials.Config) (s
 		return "", fmt.Errorf("the issuer answered %s; check the URL, the client id, secret and scope", refused.Response.Status)
 	} else if err != nil {
 		if failed, ok := errors.AsType[*url.Error](err); ok {
-			failed.URL = redact.URL(failed.URL)
+			failed.URL = text.RedactURL(failed.URL)
 		}
 		return "", err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/flagalias"
+	"kaas/internal/flags"
 )
 
 // Command is `kaas bench load`.
@@ -95,37 +95,37 @@ func (r *Result) report(out io.Writer, ndjson, html string) (err error) {
 }
 
 func planFlags(command *cobra.Command, p *Plan) {
-	flags := command.Flags()
-	flags.StringSliceVar(&p.Bootstrap, "bootstrap", p.Bootstrap, "brokers, separated by commas")
-	flagalias.BootstrapServer(flags)
-	flags.StringVar(&p.CommandConfig, "command-config", "", "client properties file with the brokers, TLS and the login, as for Kafka's tools")
-	flags.StringVar(&p.Topic, "topic", "", "topic to use, created if it does not exist; empty creates a new one")
-	flags.BoolVar(&p.DeleteTopic, "delete-topic", false, "delete the topic at the end if this run created it")
-	flags.Int32Var(&p.Partitions, "partitions", p.Partitions, "partitions of a newly created topic")
-	flags.StringArrayVar(&p.TopicConfigs, "topic-config", nil, "`key=value` for a newly created topic; may be repeated")
-	flags.DurationVar(&p.Duration, "duration", p.Duration, "length of the measurement; with --records, unlimited unless set")
-	flags.DurationVar(&p.WarmUp, "warm-up", p.WarmUp, "unmeasured time before the measurement; with --records or --backlog, none unless set")
-	flags.Int64Var(&p.Records, "records", 0, "stop after this many records; 0 is unlimited")
-	flags.IntVar(&p.Producers, "producers", p.Producers, "number of producer clients")
-	flags.Float64Var(&p.Rate, "rate", 0, "scheduled records per second over all producers; 0 runs closed-loop")
-	flags.IntVar(&p.InFlight, "in-flight", p.InFlight, "records in flight per producer in a closed-loop run")
-	flags.IntVar(&p.ValueBytes, "value-bytes", p.ValueBytes, "size of each record's value; 8 bytes or more carry the scheduled time for end-to-end latency")
-	flags.StringVar(&p.Payload, "payload", p.Payload, "random, compressible or file:PATH")
-	flags.IntVar(&p.Keys, "keys", 0, "number of distinct keys; 0 sends records without keys")
-	flags.StringVar(&p.Acks, "acks", p.Acks, "0, 1 or all")
-	flags.BoolVar(&p.Idempotent, "idempotent", p.Idempotent, "use idempotent producers; applies only with acks=all")
-	flags.StringVar(&p.Compression, "compression", p.Compression, "none, gzip, snappy, lz4 or zstd")
-	flags.DurationVar(&p.Linger, "linger", 0, "how long a batch waits for more records")
-	flags.Int32Var(&p.BatchBytes, "batch-bytes", p.BatchBytes, "largest batch, in bytes")
-	flags.IntVar(&p.Consumers, "consumers", p.Consumers, "number of consumer clients")
-	flags.StringVar(&p.Group, "group", "", "consumer group; empty assigns partitions directly")
-	flags.Float64Var(&p.Reading, "consume-rate", 0, "maximum records per second that consumers read, to make them lag; the rest stays unread")
-	flags.BoolVar(&p.Backlog, "backlog", false, "start the consumers after the producers have finished")
-	flags.IntVar(&p.Idle, "idle-connections", 0, "connections that are opened before the run and left idle")
-	flags.Float64Var(&p.Churn, "churn", 0, "connections per second that are opened, used once and closed")
-	flags.DurationVar(&p.Interval, "interval", p.Interval, "interval between progress lines and between plotted points")
-	flags.DurationVar(&p.Timeout, "timeout", p.Timeout, "how long to wait for a response before a record counts as unanswered")
-	flags.Uint64Var(&p.Seed, "seed", p.Seed, "random seed of the payload")
+	flagSet := command.Flags()
+	flagSet.StringSliceVar(&p.Bootstrap, "bootstrap", p.Bootstrap, "brokers, separated by commas")
+	flags.AliasBootstrapServer(flagSet)
+	flagSet.StringVar(&p.CommandConfig, "command-config", "", "client properties file with the brokers, TLS and the login, as for Kafka's tools")
+	flagSet.StringVar(&p.Topic, "topic", "", "topic to use, created if it does not exist; empty creates a new one")
+	flagSet.BoolVar(&p.DeleteTopic, "delete-topic", false, "delete the topic at the end if this run created it")
+	flagSet.Int32Var(&p.Partitions, "partitions", p.Partitions, "partitions of a newly created topic")
+	flagSet.StringArrayVar(&p.TopicConfigs, "topic-config", nil, "`key=value` for a newly created topic; may be repeated")
+	flagSet.DurationVar(&p.Duration, "duration", p.Duration, "length of the measurement; with --records, unlimited unless set")
+	flagSet.DurationVar(&p.WarmUp, "warm-up", p.WarmUp, "unmeasured time before the measurement; with --records or --backlog, none unless set")
+	flagSet.Int64Var(&p.Records, "records", 0, "stop after this many records; 0 is unlimited")
+	flagSet.IntVar(&p.Producers, "producers", p.Producers, "number of producer clients")
+	flagSet.Float64Var(&p.Rate, "rate", 0, "scheduled records per second over all producers; 0 runs closed-loop")
+	flagSet.IntVar(&p.InFlight, "in-flight", p.InFlight, "records in flight per producer in a closed-loop run")
+	flagSet.IntVar(&p.ValueBytes, "value-bytes", p.ValueBytes, "size of each record's value; 8 bytes or more carry the scheduled time for end-to-end latency")
+	flagSet.StringVar(&p.Payload, "payload", p.Payload, "random, compressible or file:PATH")
+	flagSet.IntVar(&p.Keys, "keys", 0, "number of distinct keys; 0 sends records without keys")
+	flagSet.StringVar(&p.Acks, "acks", p.Acks, "0, 1 or all")
+	flagSet.BoolVar(&p.Idempotent, "idempotent", p.Idempotent, "use idempotent producers; applies only with acks=all")
+	flagSet.StringVar(&p.Compression, "compression", p.Compression, "none, gzip, snappy, lz4 or zstd")
+	flagSet.DurationVar(&p.Linger, "linger", 0, "how long a batch waits for more records")
+	flagSet.Int32Var(&p.BatchBytes, "batch-bytes", p.BatchBytes, "largest batch, in bytes")
+	flagSet.IntVar(&p.Consumers, "consumers", p.Consumers, "number of consumer clients")
+	flagSet.StringVar(&p.Group, "group", "", "consumer group; empty assigns partitions directly")
+	flagSet.Float64Var(&p.Reading, "consume-rate", 0, "maximum records per second that consumers read, to make them lag; the rest stays unread")
+	flagSet.BoolVar(&p.Backlog, "backlog", false, "start the consumers after the producers have finished")
+	flagSet.IntVar(&p.Idle, "idle-connections", 0, "connections that are opened before the run and left idle")
+	flagSet.Float64Var(&p.Churn, "churn", 0, "connections per second that are opened, used once and closed")
+	flagSet.DurationVar(&p.Interval, "interval", p.Interval, "interval between progress lines and between plotted points")
+	flagSet.DurationVar(&p.Timeout, "timeout", p.Timeout, "how long to wait for a response before a record counts as unanswered")
+	flagSet.Uint64Var(&p.Seed, "seed", p.Seed, "random seed of the payload")
 }
 
 // progressTo rewrites one line of a terminal, cut to its width: what wraps can't be written over. Elsewhere there is no

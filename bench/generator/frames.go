@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/bench/driver"
-	"kaas/internal/base/flagalias"
+	"kaas/internal/flags"
 )
 
 // framesOptions are a load of prepared frames on a broker that runs.
@@ -50,26 +50,26 @@ measured from the scheduled time.`,
 			return o.run(command.OutOrStdout())
 		},
 	}
-	flags := command.Flags()
-	flags.StringVar(&o.bootstrap, "bootstrap", "127.0.0.1:9092", "address of the broker")
-	flagalias.BootstrapServer(flags)
-	flags.Int64Var(&megabytes, "megabytes", 1000, "total megabytes to produce")
-	flags.IntVar(&o.Partitions, "partitions", o.Partitions, "partitions of the test topic, which is deleted at the end")
-	flags.IntVar(&o.Producers, "producers", o.Producers, "producer connections; the partitions are divided among them")
-	flags.IntVar(&o.Consumers, "consumers", o.Consumers, "consumer connections; the partitions are divided among them")
-	flags.IntVar(&o.InFlight, "in-flight", o.InFlight, "unanswered requests per connection")
-	flags.Func("acks", "`1 or all` (default all)", func(word string) error {
+	flagSet := command.Flags()
+	flagSet.StringVar(&o.bootstrap, "bootstrap", "127.0.0.1:9092", "address of the broker")
+	flags.AliasBootstrapServer(flagSet)
+	flagSet.Int64Var(&megabytes, "megabytes", 1000, "total megabytes to produce")
+	flagSet.IntVar(&o.Partitions, "partitions", o.Partitions, "partitions of the test topic, which is deleted at the end")
+	flagSet.IntVar(&o.Producers, "producers", o.Producers, "producer connections; the partitions are divided among them")
+	flagSet.IntVar(&o.Consumers, "consumers", o.Consumers, "consumer connections; the partitions are divided among them")
+	flagSet.IntVar(&o.InFlight, "in-flight", o.InFlight, "unanswered requests per connection")
+	flagSet.Func("acks", "`1 or all` (default all)", func(word string) error {
 		if o.Acks = map[string]int16{"1": 1, "all": -1, "-1": -1}[word]; o.Acks == 0 {
 			return errors.New("allowed is 1 or all")
 		}
 		return nil
 	})
-	flags.IntVar(&o.BatchBytes, "batch-bytes", o.BatchBytes, "largest batch, in bytes")
-	flags.IntVar(&o.ValueBytes, "value-bytes", o.ValueBytes, "size of each record's value")
-	flags.StringVar(&o.flushMessages, "flush-messages", "", "the topic's flush.messages; empty uses the broker's default")
-	flags.Float64Var(&o.rate, "rate", 0, "scheduled requests per second; 0 sends as fast as possible")
-	flags.DurationVar(&o.length, "duration", 10*time.Second, "length of the measurement, with --rate")
-	flags.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "unmeasured time before the measurement, with --rate")
+	flagSet.IntVar(&o.BatchBytes, "batch-bytes", o.BatchBytes, "largest batch, in bytes")
+	flagSet.IntVar(&o.ValueBytes, "value-bytes", o.ValueBytes, "size of each record's value")
+	flagSet.StringVar(&o.flushMessages, "flush-messages", "", "the topic's flush.messages; empty uses the broker's default")
+	flagSet.Float64Var(&o.rate, "rate", 0, "scheduled requests per second; 0 sends as fast as possible")
+	flagSet.DurationVar(&o.length, "duration", 10*time.Second, "length of the measurement, with --rate")
+	flagSet.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "unmeasured time before the measurement, with --rate")
 	return command
 }
 

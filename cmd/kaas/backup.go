@@ -18,8 +18,8 @@ import (
 
 	"kaas/archive/backup"
 	"kaas/archive/stores"
-	"kaas/internal/base/sizetext"
 	"kaas/internal/objstore"
+	"kaas/internal/text"
 	"kaas/meta/config"
 )
 
@@ -94,15 +94,15 @@ func untilSignal(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 }
 
 func describeBackup(o backup.Options, s backup.Summary) string {
-	text := fmt.Sprintf("backup %d of cluster %s, begun %s", s.Number, s.ClusterID, s.Began.Format(time.RFC3339))
+	content := fmt.Sprintf("backup %d of cluster %s, begun %s", s.Number, s.ClusterID, s.Began.Format(time.RFC3339))
 	if o.Bucket != nil {
-		text = fmt.Sprintf("cut of cluster %s at %s", s.ClusterID, backup.FormatTime(s.Began))
+		content = fmt.Sprintf("cut of cluster %s at %s", s.ClusterID, backup.FormatTime(s.Began))
 	}
-	text += fmt.Sprintf(": %d partitions", s.Partitions)
+	content += fmt.Sprintf(": %d partitions", s.Partitions)
 	if s.Stale > 0 {
-		text += fmt.Sprintf(" (%d stale)", s.Stale)
+		content += fmt.Sprintf(" (%d stale)", s.Stale)
 	}
-	return text + ", " + sizetext.MiB(s.SizeBytes)
+	return content + ", " + text.SizeUpToMiB(s.SizeBytes)
 }
 
 const bucketAccessHelp = `For s3://, credentials come from the AWS SDK's standard sources, and another server's address
@@ -141,7 +141,7 @@ Run it on the broker's machine or in a pod that mounts its volumes. It reads log
 			o.Full, o.TakePrefix, o.Release = full, force, release
 			s, err := backup.Take(ctx, o)
 			if err == nil {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; copied %s\n", describeBackup(o, s), sizetext.MiB(s.CopiedBytes))
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s; copied %s\n", describeBackup(o, s), text.SizeUpToMiB(s.CopiedBytes))
 			}
 			if err == nil && force {
 				fmt.Fprintf(o.Progress, "%s belongs to this volume now\n", o.Bucket)

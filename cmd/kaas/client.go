@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/cmd/kaas/cli"
-	"kaas/internal/base/flagalias"
-	"kaas/internal/base/timetext"
+	"kaas/internal/flags"
+	"kaas/internal/text"
 )
 
 const (
@@ -64,14 +64,14 @@ type clientFlags struct {
 }
 
 func addClientFlags(cmd *cobra.Command) *clientFlags {
-	f, flags := &clientFlags{}, cmd.PersistentFlags()
-	flags.StringVarP(&f.bootstrap, "bootstrap", "b", "", "brokers as `host:port`, separated by commas (default: $KAAS_BOOTSTRAP, bootstrap.servers, or "+cli.DefaultBootstrap+")")
-	flagalias.BootstrapServer(flags)
-	flags.StringVar(&f.commandConfig, "command-config", "", "a `file` of Kafka client properties for TLS and SASL (default: $KAAS_COMMAND_CONFIG)")
-	flags.StringArrayVarP(&f.overrides, "property", "X", nil, "a client property as `key=value`, which wins over the file and the profile; may be repeated")
-	flags.StringVar(&f.profile, "profile", "", "take the cluster from the profile of this `name` (default: $KAAS_PROFILE, or the current one)")
+	f, flagSet := &clientFlags{}, cmd.PersistentFlags()
+	flagSet.StringVarP(&f.bootstrap, "bootstrap", "b", "", "brokers as `host:port`, separated by commas (default: $KAAS_BOOTSTRAP, bootstrap.servers, or "+cli.DefaultBootstrap+")")
+	flags.AliasBootstrapServer(flagSet)
+	flagSet.StringVar(&f.commandConfig, "command-config", "", "a `file` of Kafka client properties for TLS and SASL (default: $KAAS_COMMAND_CONFIG)")
+	flagSet.StringArrayVarP(&f.overrides, "property", "X", nil, "a client property as `key=value`, which wins over the file and the profile; may be repeated")
+	flagSet.StringVar(&f.profile, "profile", "", "take the cluster from the profile of this `name` (default: $KAAS_PROFILE, or the current one)")
 	completeFlag(cmd, "profile", completeProfiles)
-	flags.DurationVar(&f.timeout, "timeout", clientTimeout, "how long to wait for the cluster")
+	flagSet.DurationVar(&f.timeout, "timeout", clientTimeout, "how long to wait for the cluster")
 	f.output.addTo(cmd)
 	// An unset shell variable must not send a command to the default broker, or without its login.
 	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
@@ -229,7 +229,7 @@ func timeFlag(cmd *cobra.Command, name string) (*time.Time, error) {
 	if !cmd.Flags().Changed(name) {
 		return nil, nil
 	}
-	at, err := timetext.Parse(cmd.Flag(name).Value.String(), time.Now())
+	at, err := text.ParseTime(cmd.Flag(name).Value.String(), time.Now())
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", name, err)
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/cmd/kaas/cli"
-	"kaas/internal/base/flagalias"
+	"kaas/internal/flags"
 )
 
 func profilesCommand() *cobra.Command {
@@ -27,7 +27,7 @@ the user's configuration directory, or in the file that KAAS_PROFILES names.`
 		},
 	}
 	set.Flags().StringVarP(&f.bootstrap, "bootstrap", "b", "", "brokers as `host:port`, separated by commas")
-	flagalias.BootstrapServer(set.Flags())
+	flags.AliasBootstrapServer(set.Flags())
 	set.Flags().StringVar(&f.commandConfig, "command-config", "", "a `file` of Kafka client properties, which is read at each use")
 	set.Flags().StringArrayVarP(&f.overrides, "property", "X", nil, "a client property as `key=value`; key= removes it; may be repeated")
 	var none bool

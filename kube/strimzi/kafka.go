@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/base/redact"
+	"kaas/internal/text"
 	"kaas/kube/filestore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -211,7 +211,7 @@ func (r *resource) carries(field, name, value string) bool {
 		if key.Sensitive() {
 			r.reportf(Warning, field, "a broker reads it at its start; set it %s", inBrokerConfig)
 		} else if value != key.Default {
-			r.reportf(Warning, field, "a broker reads it at its start; set %s=%s %s", name, redact.Setting(name, value), inBrokerConfig)
+			r.reportf(Warning, field, "a broker reads it at its start; set %s=%s %s", name, text.RedactSetting(name, value), inBrokerConfig)
 		}
 		return false
 	}

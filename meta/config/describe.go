@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/redact"
+	"kaas/internal/text"
 )
 
 // Source is where a value comes from, with the numbers of DescribeConfigs
@@ -146,9 +146,9 @@ func (b *Broker) describe(k *Key) Entry {
 	if !ok && !k.NullDefault {
 		value, ok = k.Default, true
 	}
-	e.Value, e.Null = redact.Setting(k.Name, value), !ok
+	e.Value, e.Null = text.RedactSetting(k.Name, value), !ok
 	for i := range e.Synonyms {
-		e.Synonyms[i].Value = redact.Setting(k.Name, e.Synonyms[i].Value)
+		e.Synonyms[i].Value = text.RedactSetting(k.Name, e.Synonyms[i].Value)
 	}
 	if k.Sensitive() {
 		e.Value, e.Null = "", true

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/base/redact"
+	"kaas/internal/text"
 )
 
 // Type is the type of a value, in the words of Kafka's ConfigDef.Type.
@@ -136,7 +136,7 @@ type ValueError struct {
 }
 
 func (e *ValueError) Error() string {
-	value := redact.Text(redact.Setting(e.Key, e.Value))
+	value := text.RedactMessage(text.RedactSetting(e.Key, e.Value))
 	s := fmt.Sprintf("invalid value %q for configuration %s: allowed is %s", value, e.Key, e.Allowed)
 	if e.Why != "" {
 		s += " (" + e.Why + ")"

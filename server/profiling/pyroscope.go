@@ -10,7 +10,7 @@ import (
 
 	"github.com/grafana/pyroscope-go"
 
-	"kaas/internal/base/redact"
+	"kaas/internal/text"
 	"kaas/obs"
 )
 
@@ -50,7 +50,7 @@ func Start(o Options) (stop func() error, err error) {
 		UploadRate: o.UploadInterval, ProfileTypes: types, DisableGCRuns: true, Logger: &clientLog{logger: o.Logger, failed: obs.Limited{Every: time.Minute}},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("profiling.pyroscope.server.address %s: %s", redact.URL(o.ServerAddress), redact.Text(err.Error()))
+		return nil, fmt.Errorf("profiling.pyroscope.server.address %s: %s", text.RedactURL(o.ServerAddress), text.RedactMessage(err.Error()))
 	}
 	return func() error {
 		done := make(chan error, 1)
@@ -65,7 +65,7 @@ func Start(o Options) (stop func() error, err error) {
 		case err := <-done:
 			return err
 		case <-time.After(stopTimeout):
-			return fmt.Errorf("the last profiles were not pushed to %s within %v", redact.URL(o.ServerAddress), stopTimeout)
+			return fmt.Errorf("the last profiles were not pushed to %s within %v", text.RedactURL(o.ServerAddress), stopTimeout)
 		}
 	}, nil
 }
@@ -97,9 +97,9 @@ type clientLog struct {
 }
 
 func (l *clientLog) Infof(format string, args ...any) {
-	l.logger.Debug(redact.Text(fmt.Sprintf(format, args...)))
+	l.logger.Debug(text.RedactMessage(fmt.Sprintf(format, args...)))
 }
 func (l *clientLog) Debugf(string, ...any) {}
 func (l *clientLog) Errorf(format string, args ...any) {
-	l.failed.Warn(l.logger, "a profile was not pushed", slog.String("reason", redact.Text(fmt.Sprintf(format, args...))))
+	l.failed.Warn(l.logger, "a profile was not pushed", slog.String("reason", text.RedactMessage(fmt.Sprintf(format, args...))))
 }

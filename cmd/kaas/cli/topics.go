@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/sizetext"
+	"kaas/internal/text"
 )
 
 type topicSummary struct {
@@ -76,12 +76,12 @@ func (s *Session) ListTopics(ctx context.Context, internal bool) error {
 			bytes, listed := sizes[topicPartition{t.Name, partition}]
 			size, known = size+bytes, known && listed
 		}
-		text := ""
+		content := ""
 		if known {
-			t.SizeBytes, text = &size, sizetext.Word(size)
+			t.SizeBytes, content = &size, text.Size(size)
 		}
 		list = append(list, t)
-		rows.add(t.Name, t.PartitionCount, t.ReplicationFactor, text)
+		rows.add(t.Name, t.PartitionCount, t.ReplicationFactor, content)
 	}
 	return s.print(list, rows)
 }

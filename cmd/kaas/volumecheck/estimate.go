@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/base/sizetext"
+	"kaas/internal/text"
 )
 
 // writeBackBytes is about how much goes through the commit journal between two write-backs of a
@@ -67,5 +67,5 @@ func megabytes(bytes float64) string {
 }
 
 func milliseconds(d time.Duration) string {
-	return sizetext.Rounded(max(d.Seconds()*1000, 0.01), 1000, " ms", " s")
+	return text.Rounded(max(d.Seconds()*1000, 0.01), 1000, " ms", " s")
 }

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/sizetext"
 	"kaas/internal/parallel"
+	"kaas/internal/text"
 	"kaas/internal/vfs"
 )
 
@@ -215,5 +215,5 @@ func (m *meter) smallSyncs(ctx context.Context) (string, error) {
 
 func describeSyncs(perSecond float64, files int, bytes float64) string {
 	return fmt.Sprintf("%.0f a second (%s MB/s), on %d files that grow by %s a sync",
-		perSecond, megabytes(perSecond*bytes), files, sizetext.Rounded(bytes, 1024, " B", " KiB", " MiB"))
+		perSecond, megabytes(perSecond*bytes), files, text.Rounded(bytes, 1024, " B", " KiB", " MiB"))
 }

@@ -1,4 +1,4 @@
-package timetext
+package text
 
 import (
 	"strings"
@@ -24,7 +24,7 @@ func TestParse(t *testing.T) {
 		"2026-01-31 00:00:00 +0100 CET", "2026-01-31T00:00+01:00[Europe/Berlin]",
 		"Fri Jan 30 23:00:00 UTC 2026", "Sat Jan 31 00:00:00 CET 2026", "Sat, 31 Jan 2026 00:00:00 +0100", "Fri, 30 Jan 2026 23:00:00 GMT",
 	} {
-		if got, err := Parse(text, now); err != nil || !got.Equal(want) {
+		if got, err := ParseTime(text, now); err != nil || !got.Equal(want) {
 			t.Errorf("%q: got %v, %v", text, got.UTC(), err)
 		}
 	}
@@ -35,12 +35,12 @@ func TestParse(t *testing.T) {
 		"is not a time":       {"", "-1", "+1h", "1M", "P1M", "P", "1d-1h", "9999999d", "01/02/2026", "2026-02-30", "2026-01-31 12:00 IST", "2026-01-31-05", "12:00", "2026-01-31T12:00+25"},
 	} {
 		for _, text := range texts {
-			if got, err := Parse(text, now); err == nil || !strings.Contains(err.Error(), reason) {
+			if got, err := ParseTime(text, now); err == nil || !strings.Contains(err.Error(), reason) {
 				t.Errorf("%q: got %v, %v; want %q", text, got, err, reason)
 			}
 		}
 	}
-	if got, err := Parse("2026-01-30T23:00:00.000", now.UTC()); err != nil || !got.Equal(want) {
+	if got, err := ParseTime("2026-01-30T23:00:00.000", now.UTC()); err != nil || !got.Equal(want) {
 		t.Errorf("Kafka's form in UTC: got %v, %v", got, err)
 	}
 }

@@ -1,4 +1,4 @@
-package sizetext
+package text
 
 import "testing"
 
@@ -15,7 +15,7 @@ func TestNotations(t *testing.T) {
 		1 << 60:    {"1024.0PiB", "1099511627776.0 MiB", "1073741824 GiB"},
 	} {
 		rounded := Rounded(float64(bytes), 1024, " B", " KiB", " MiB", " GiB")
-		if got := [3]string{Word(bytes), MiB(bytes), rounded}; got != want {
+		if got := [3]string{Size(bytes), SizeUpToMiB(bytes), rounded}; got != want {
 			t.Errorf("%d bytes are written as %q, want %q", bytes, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package redact
+package text
 
 import "testing"
 
@@ -16,17 +16,17 @@ func TestURL(t *testing.T) {
 		"s3://bucket/team@site":             "s3://bucket/team@site",
 		"file:/home/a@b/keys":               "file:/home/a@b/keys",
 	} {
-		if got := Setting("some.url", value); got != want {
+		if got := RedactSetting("some.url", value); got != want {
 			t.Errorf("%s: got %s, want %s", value, got, want)
 		}
 	}
-	if got := Setting("super.users", "User:ann@example"); got != "User:ann@example" {
+	if got := RedactSetting("super.users", "User:ann@example"); got != "User:ann@example" {
 		t.Errorf("a principal became %s", got)
 	}
 }
 
 func TestText(t *testing.T) {
-	got := Text(`Post "http://token@host/ingest?key=pw": ask ann@example`)
+	got := RedactMessage(`Post "http://token@host/ingest?key=pw": ask ann@example`)
 	if want := `Post "http://[hidden]@host/ingest?[hidden]": ask ann@example`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -1,6 +1,4 @@
-// Package sizetext formats sizes for people. Scripts may read what the commands print, so each
-// notation stays as it is.
-package sizetext
+package text
 
 import (
 	"fmt"
@@ -8,9 +6,12 @@ import (
 	"strconv"
 )
 
-// Word writes a size without a space, such as "1.5KiB", so that a table's columns can be split at
+// MERGED sizetext formats sizes for people. Scripts may read what the commands print, so each
+// notation stays as it is.
+
+// Size writes a size without a space, such as "1.5KiB", so that a table's columns can be split at
 // spaces.
-func Word(bytes int64) string {
+func Size(bytes int64) string {
 	if bytes < 1024 {
 		return fmt.Sprint(bytes, "B")
 	}
@@ -18,8 +19,8 @@ func Word(bytes int64) string {
 	return fmt.Sprintf("%.1f%s", size, unit)
 }
 
-// MiB uses no unit above MiB, so that the progress of a large copy stays visible.
-func MiB(bytes int64) string {
+// SizeUpToMiB uses no unit above SizeUpToMiB, so that the progress of a large copy stays visible.
+func SizeUpToMiB(bytes int64) string {
 	if bytes < 1<<20 {
 		return fmt.Sprintf("%d bytes", bytes)
 	}

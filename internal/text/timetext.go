@@ -1,5 +1,4 @@
-// Package timetext reads the times that people type.
-package timetext
+package text
 
 import (
 	"errors"
@@ -9,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"kaas/internal/text"
 )
+
+// MERGED timetext reads the times that people type.
 
 const day = 24 * time.Hour
 
@@ -27,10 +26,10 @@ var (
 	errNoTime = errors.New("is not a time; write 2026-01-31T12:00:00Z, 2026-01-31, seconds or milliseconds since 1970, or an age such as 90m or 7d")
 )
 
-// Parse reads a date with an optional time and zone, a Unix time, or an age before now. Without
+// ParseTime reads a date with an optional time and zone, a Unix time, or an age before now. Without
 // a zone, that of now applies. Text that has two plausible meanings is an error.
-func Parse(content string, now time.Time) (at time.Time, err error) {
-	trimmed := strings.Join(strings.Fields(text.TrimMark(content)), " ")
+func ParseTime(content string, now time.Time) (at time.Time, err error) {
+	trimmed := strings.Join(strings.Fields(TrimMark(content)), " ")
 	if number := numberPattern.FindStringSubmatch(trimmed); number != nil {
 		at, err = parseUnixTime(number[1] != "", number[2], number[3], now)
 	} else if age, ok := parseAge(trimmed); ok {

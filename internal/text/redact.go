@@ -1,11 +1,12 @@
-// Package redact hides the credentials in URLs that are shown or logged. It hides the whole login,
-// because a token may stand in the user's place, and the query, which may hold a key or a signature.
-package redact
+package text
 
 import (
 	"regexp"
 	"strings"
 )
+
+// MERGED redact hides the credentials in URLs that are shown or logged. It hides the whole login,
+// because a token may stand in the user's place, and the query, which may hold a key or a signature.
 
 const hidden = "[hidden]"
 
@@ -16,15 +17,15 @@ var (
 	urlKey      = regexp.MustCompile(`\.(urls?|uri|address|endpoint)$`)
 )
 
-// Text hides the credentials of the well-formed URLs in a message.
-func Text(text string) string {
+// RedactMessage hides the credentials of the well-formed URLs in a message.
+func RedactMessage(text string) string {
 	text = loginInText.ReplaceAllLiteralString(text, "://"+hidden+"@")
 	return queryInText.ReplaceAllString(text, "${1}"+hidden)
 }
 
-// URL takes a URL or a list of them. It does not parse, because errors quote malformed values, as
+// RedactURL takes a URL or a list of them. It does not parse, because errors quote malformed values, as
 // when the scheme is missing or a password has a slash. So it hides everything up to the last @.
-func URL(value string) string {
+func RedactURL(value string) string {
 	if strings.HasPrefix(value, "file:") {
 		return value
 	}
@@ -45,10 +46,10 @@ func URL(value string) string {
 	return prefix + rest
 }
 
-// Setting is URL for the configuration keys that take URLs, and returns other values unchanged.
-func Setting(key, value string) string {
+// RedactSetting is URL for the configuration keys that take URLs, and returns other values unchanged.
+func RedactSetting(key, value string) string {
 	if strings.ContainsAny(value, "@?") && urlKey.MatchString(key) {
-		return URL(value)
+		return RedactURL(value)
 	}
 	return value
 }
