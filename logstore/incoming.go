@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/contain"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
 	"kaas/logstore/layout"
@@ -120,7 +120,7 @@ func (s *Store) Adopt(logDir string, l Lead, c Config) (*Partition, error) {
 func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 	key, from := l.key(), IncomingPath(d.path, l)
 	defer s.transfers.incoming.Take(from)()
-	names := uncached.Volume{FS: s.fs, Local: !d.staleNames}
+	names := vfs.Volume{FS: s.fs, Local: !d.staleNames}
 	if there, err := names.Exists(from); err != nil {
 		return nil, l.storageError(err)
 	} else if !there {
@@ -179,7 +179,7 @@ func (s *Store) PruneIncoming(obsolete func(topicID [16]byte, partition, leaderE
 	var errs []error
 	for _, d := range s.dirs {
 		dir := filepath.Join(d.path, layout.IncomingName)
-		entries, err := uncached.At(s.fs, d.path).List(dir)
+		entries, err := vfs.VolumeAt(s.fs, d.path).List(dir)
 		errs = append(errs, err)
 		for _, e := range entries {
 			name := strings.TrimSuffix(e.Name, layout.TemporarySuffix)
@@ -198,8 +198,8 @@ func (s *Store) removeIncoming(path string) error {
 	if err := s.fs.RemoveAll(temporary); err != nil {
 		return err
 	}
-	err := uncached.At(s.fs, filepath.Dir(path)).Retry(path, func() error { return s.fs.Rename(path, temporary) })
-	if uncached.IsAbsent(err) {
+	err := vfs.VolumeAt(s.fs, filepath.Dir(path)).Retry(path, func() error { return s.fs.Rename(path, temporary) })
+	if vfs.IsAbsent(err) {
 		return nil
 	}
 	if err == nil {

@@ -3,7 +3,6 @@ package logstore
 import (
 	"path/filepath"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/segment"
@@ -19,7 +18,7 @@ func (s *Store) shareErrors(fsys vfs.FS) vfs.FS {
 		if vfs.IsOS(s.options.FS) {
 			dir = vfs.NearestExisting(dir)
 		}
-		local = local && uncached.At(s.options.FS, dir).Local
+		local = local && vfs.VolumeAt(s.options.FS, dir).Local
 		network = network || vfs.OnNetwork(s.options.FS, dir)
 		halfCreates = halfCreates || vfs.HalfCreates(s.options.FS, dir)
 	}

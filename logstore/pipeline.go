@@ -4,7 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/clock"
 	"kaas/internal/storage/policy"
 	"kaas/internal/storage/tail"
@@ -48,7 +47,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 	dir := &logDir{LogDir: partition.NewLogDir(s.env, d, commits), path: d.Path, stale: map[checkpoint.Key]bool{}}
 	dir.OnCephFS = vfs.OnCephFS(d.Path)
 	dir.PollsWriteBack = !network && vfs.SplitsSyncs(s.options.FS, d.Path)
-	dir.staleNames = !uncached.At(s.fs, d.Path).Local && !dir.OnCephFS
+	dir.staleNames = !vfs.VolumeAt(s.fs, d.Path).Local && !dir.OnCephFS
 	dir.opener = reopen.New(reopen.Options{
 		Env:              s.env,
 		Dir:              dir.LogDir,

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/contain"
 	"kaas/internal/storage/handover"
 	"kaas/internal/vfs"
@@ -40,7 +39,7 @@ func (s *Store) Release(l Lead, toLogDir string) error {
 	to := IncomingPath(toLogDir, l)
 	p := s.Get(l.Topic, l.Partition)
 	if p == nil || p.TopicID != l.TopicID {
-		there, err := uncached.At(s.fs, filepath.Dir(toLogDir)).Exists(to)
+		there, err := vfs.VolumeAt(s.fs, filepath.Dir(toLogDir)).Exists(to)
 		if err == nil && !there {
 			return notReleased(ErrUnknownPartition)
 		}
@@ -71,7 +70,7 @@ func (s *Store) Release(l Lead, toLogDir string) error {
 
 // checkDestination finds the reasons for which the rename would fail while the partition can still go on.
 func (p *Partition) checkDestination(incoming string) error {
-	err := uncached.At(p.store.fs, p.Dir().Path).Retry(incoming, func() error {
+	err := vfs.VolumeAt(p.store.fs, p.Dir().Path).Retry(incoming, func() error {
 		_, err := p.store.fs.Stat(incoming)
 		return err
 	})

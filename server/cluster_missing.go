@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 
 	"kaas/auth"
-	"kaas/internal/base/atomicfile"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/meta"
@@ -94,5 +93,5 @@ func (m *missingSaver) write(file string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(vfs.OS, temporary, file, content, atomicfile.Options{SyncDir: m.dir})
+	return vfs.ReplaceFile(vfs.OS, temporary, file, content, vfs.ReplaceOptions{SyncDir: m.dir})
 }

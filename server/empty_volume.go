@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/uncached"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/internal/objstore"
@@ -90,7 +89,7 @@ func (s *Server) awaitBucket(ctx context.Context, place bucket.Place) error {
 func (s *Server) resolveUnchecked(ctx context.Context, place bucket.Place) error {
 	note := filepath.Join(place.Dir, uncheckedName)
 	url, err := place.Volume.ReadFile(note, limits.BucketNameBytes)
-	if uncached.IsAbsent(err) {
+	if vfs.IsAbsent(err) {
 		return nil
 	}
 	if err == nil && string(url) == s.bucket.String() {

@@ -7,7 +7,7 @@ import (
 
 	"kaas/internal/base/absence"
 	"kaas/internal/base/schematopic"
-	"kaas/internal/base/uncached"
+	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/registry/schemaids"
 	"kaas/registry/schemalog"
@@ -45,7 +45,7 @@ func (s *Server) openSchemaIDs() (*schemaids.Dir, error) {
 
 // dirsWithSchemas returns the log directories that may have a topic _schemas. In a cluster those are
 // all brokers', since the trash stays with a holder that has gone.
-func (s *Server) dirsWithSchemas(volume uncached.Volume) (dirs []string, err error) {
+func (s *Server) dirsWithSchemas(volume vfs.Volume) (dirs []string, err error) {
 	i := s.incarnation
 	if i == nil {
 		return s.store.Dirs(), nil

@@ -10,8 +10,8 @@ import (
 	"kaas/broker"
 	"kaas/internal/base/absence"
 	"kaas/internal/base/schematopic"
-	"kaas/internal/base/uncached"
 	"kaas/internal/restorenote"
+	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/layout"
 	"kaas/meta"
@@ -44,7 +44,7 @@ func (s *Server) openSchemaLog() (broker.SchemaOwner, error) {
 }
 
 // homeVolume returns the home directory, or the root of a cluster's home volume.
-func (s *Server) homeVolume() (_ uncached.Volume, dir string) {
+func (s *Server) homeVolume() (_ vfs.Volume, dir string) {
 	fsys, _ := s.store.TrashDir()
 	notes := absence.At(fsys, s.store.Known().Home())
 	return notes.Volume, filepath.Dir(notes.Dir)

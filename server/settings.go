@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/atomicfile"
-	"kaas/internal/base/uncached"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
@@ -42,7 +40,7 @@ func (s *Server) checkSettingsEarly(context.Context) error {
 	}
 	var refusals []error
 	for _, dir := range s.config.LogDirs {
-		last, err := settingsfile.Read(uncached.At(vfs.OS, dir), dir)
+		last, err := settingsfile.Read(vfs.VolumeAt(vfs.OS, dir), dir)
 		if errors.Is(err, settingsfile.ErrDamaged) {
 			refusals = append(refusals, err)
 		} else if last != nil {
@@ -66,7 +64,7 @@ func (s *Server) checkSettings(context.Context) error {
 
 // acceptedSettings returns the record of the home directory, unless it forbids the start.
 func (s *Server) acceptedSettings(home string) (settingsfile.Record, error) {
-	last, err := settingsfile.Read(uncached.At(vfs.OS, home), home)
+	last, err := settingsfile.Read(vfs.VolumeAt(vfs.OS, home), home)
 	if err != nil {
 		return nil, err
 	}
@@ -134,11 +132,11 @@ func (s *Server) writeSettings(record settingsfile.Record) error {
 	if s.incarnation != nil {
 		own = s.incarnation.Dirs[0]
 	}
-	volume := uncached.At(vfs.OS, home)
+	volume := vfs.VolumeAt(vfs.OS, home)
 	name := filepath.Join(home, settingsfile.Name)
 	temporary := filepath.Join(own, settingsfile.Name+layout.TemporarySuffix)
 	volume.Revalidate(name)
-	return atomicfile.Replace(volume.FS, temporary, name, atomicfile.Options{SyncDir: home}, func() error {
+	return vfs.Replace(volume.FS, temporary, name, vfs.ReplaceOptions{SyncDir: home}, func() error {
 		return volume.WriteSynced(temporary, vfs.Create|vfs.Truncate, record.Encode())
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"kaas/archive/backup"
-	"kaas/internal/base/uncached"
 	"kaas/internal/objstore"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
@@ -33,7 +32,7 @@ func TestBackupsKeepTheSettingsThatTheVolumeLoses(t *testing.T) {
 					_, err := backup.Take(t.Context(), backup.Options{Dir: directory, LogDirs: c.config.LogDirs, Progress: t.Output()})
 					testutil.Must(t, err)
 				}
-				marksIn := func(dir string) *schemaids.Dir { return schemaids.At(uncached.At(vfs.OS, dir), dir) }
+				marksIn := func(dir string) *schemaids.Dir { return schemaids.At(vfs.VolumeAt(vfs.OS, dir), dir) }
 				scope := schemaids.Scope(".")
 				testutil.Must(t, marksIn(home).Raise(schemaids.Marks{}, schemaids.Marks{scope: 7}))
 				backUp("orders")

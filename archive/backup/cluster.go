@@ -20,7 +20,6 @@ import (
 	"kaas/cluster/lifecycle"
 	"kaas/cluster/sharedvolume"
 	"kaas/cluster/trash"
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/kube/cache"
@@ -122,7 +121,7 @@ func (c *cluster) find(held map[logKey]place, topic *assignment.Topic, index int
 		p, found, err = c.findIncoming(assigned.MoveTo, layout.IncomingDir(topic.ID, index, assigned.Epoch+1))
 	}
 	if err == nil && !found && assigned.Created {
-		found, p.volume = true, uncached.Volume{FS: vfs.OS, Local: true}
+		found, p.volume = true, vfs.Volume{FS: vfs.OS, Local: true}
 		p.err = transient{fmt.Errorf("the directory of partition %s is not in incarnation %d on volume %q; are all volumes in log.dirs?", name, assigned.Holder, assigned.Volume)}
 	}
 	if p.topicID, p.index, p.epoch = topic.ID, index, assigned.Epoch; topic.Phase == assignment.Active || p.name == "" {
@@ -174,7 +173,7 @@ func (c *cluster) readResources(ctx context.Context, m *manifest) error {
 
 // updateManifests reads the caches only if they or the topics have changed, because YAML is slow to write.
 func (c *cluster) updateManifests(state *assignment.State) error {
-	home := place{volume: uncached.At(vfs.OS, c.home())}
+	home := place{volume: vfs.VolumeAt(vfs.OS, c.home())}
 	dirs, err := c.cacheDirs(state, home.volume)
 	if err != nil {
 		return err
@@ -203,7 +202,7 @@ func (c *cluster) updateManifests(state *assignment.State) error {
 
 // cacheDirs returns the resource caches: those of brokers that are not dead first, and of these the
 // one that was written last.
-func (c *cluster) cacheDirs(state *assignment.State, v uncached.Volume) (dirs []string, err error) {
+func (c *cluster) cacheDirs(state *assignment.State, v vfs.Volume) (dirs []string, err error) {
 	rank := map[string]int64{}
 	for id := range state.Incarnations {
 		dir, _ := c.pool.Dir("", id)
@@ -211,7 +210,7 @@ func (c *cluster) cacheDirs(state *assignment.State, v uncached.Volume) (dirs []
 		path := filepath.Join(dir, "resources")
 		v.Revalidate(path)
 		e, err := v.FS.Stat(path)
-		if uncached.IsAbsent(err) {
+		if vfs.IsAbsent(err) {
 			continue
 		} else if err != nil {
 			return nil, err

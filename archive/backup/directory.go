@@ -15,7 +15,6 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/base/absence"
-	"kaas/internal/base/uncached"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
@@ -254,7 +253,7 @@ func (t *taker) copyExtent(ctx context.Context, l *partitionLog, base, at int64,
 		return err
 	}
 	g := &openSegment{segment: segment{Base: base}, path: layout.SegmentFile(l.path, base, layout.LogSuffix), next: math.MaxInt64}
-	if err := l.open(g); uncached.IsAbsent(err) {
+	if err := l.open(g); vfs.IsAbsent(err) {
 		return nil
 	} else if err != nil {
 		return err

@@ -15,7 +15,6 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/codec/batch"
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -85,7 +84,7 @@ type descriptors struct {
 
 // whileReading marks the errors that a rename or removal by the broker causes.
 func whileReading(err error) error {
-	if uncached.IsAbsent(err) {
+	if vfs.IsAbsent(err) {
 		return transient{err}
 	}
 	return err

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 )
 
@@ -17,7 +17,7 @@ import (
 func (l *partitionLog) readMirror() error {
 	name := filepath.Join(l.path, checkpoint.MirrorName)
 	content, err := l.volume.ReadFile(name, limits.BackupFileBytes)
-	if uncached.IsAbsent(err) && l.mirror == nil {
+	if vfs.IsAbsent(err) && l.mirror == nil {
 		return nil
 	}
 	if err != nil {

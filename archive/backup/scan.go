@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
@@ -27,7 +26,7 @@ type stamp struct {
 	modified, changed unix.StatxTimestamp
 }
 
-func stampOf(v uncached.Volume, path string) stamp {
+func stampOf(v vfs.Volume, path string) stamp {
 	var x unix.Statx_t
 	v.Revalidate(path)
 	if unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_FORCE_SYNC, unix.STATX_BASIC_STATS, &x) != nil {

@@ -5,14 +5,13 @@ import (
 	"slices"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 	"kaas/registry/schemaids"
 )
 
 // readSchemaIDs adds the marks of the highest schema ids, because the records may outlive _schemas.
 func readSchemaIDs(home string, into *[]file) error {
-	marks, err := schemaids.At(uncached.At(vfs.OS, home), home).Read()
+	marks, err := schemaids.At(vfs.VolumeAt(vfs.OS, home), home).Read()
 	*into = appendMarks(*into, marks)
 	return err
 }

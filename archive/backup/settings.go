@@ -5,14 +5,13 @@ import (
 	"slices"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 	"kaas/meta/settingsfile"
 )
 
 // readSettings adds the record of the settings in force. The directory of an earlier release has none.
 func readSettings(home string, into *[]file) error {
-	content, err := settingsfile.ReadFile(uncached.At(vfs.OS, home), home)
+	content, err := settingsfile.ReadFile(vfs.VolumeAt(vfs.OS, home), home)
 	if content != nil {
 		*into = append(*into, file{settingsfile.Name, 0o644, content})
 	}

@@ -11,7 +11,6 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/cluster/sharedvolume"
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/kube/filestore"
@@ -50,7 +49,7 @@ type location struct {
 // place is a partition's directory, and what its log directory knows about it.
 type place struct {
 	location
-	volume      uncached.Volume
+	volume      vfs.Volume
 	name        string
 	index       int32
 	logDir      int
@@ -206,8 +205,8 @@ func (s *standalone) readResources(_ context.Context, m *manifest) error {
 
 // logVolume is the volume of a log directory. On the network, a call of the backup may get the error
 // of a write that this broker has yet to sync.
-func logVolume(dir string) uncached.Volume {
-	v := uncached.At(vfs.OS, dir)
+func logVolume(dir string) vfs.Volume {
+	v := vfs.VolumeAt(vfs.OS, dir)
 	if !v.Local {
 		v.FS = vfs.ShareErrors(v.FS, vfs.Network(dir), nil)
 	}

@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/atomicfile"
 	"kaas/internal/crc32c"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
@@ -177,8 +176,8 @@ func (s *store) writeDocument(name string, value any) error {
 		return fmt.Errorf("%s would have %d bytes, more than a restore reads", s.path(name), len(content))
 	}
 	temporary := s.path(name + tmpSuffix)
-	options := atomicfile.Options{SyncDir: s.dir, Cleanup: atomicfile.RemoveIfIncomplete}
-	return atomicfile.Replace(s.fs, temporary, s.path(name), options, func() error {
+	options := vfs.ReplaceOptions{SyncDir: s.dir, Cleanup: vfs.RemoveIfIncomplete}
+	return vfs.Replace(s.fs, temporary, s.path(name), options, func() error {
 		return writeFile(s.fs, temporary, content, 0o600)
 	})
 }

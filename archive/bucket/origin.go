@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 )
@@ -74,7 +73,7 @@ func (now origin) mayBeCloneOf(before origin) bool {
 // readOrigin returns the zero value for a file that is missing or damaged.
 func (p Place) readOrigin() (_ origin, damaged bool, err error) {
 	content, err := p.Volume.ReadFile(filepath.Join(p.Dir, originName), 4*limits.BucketNameBytes)
-	if uncached.IsAbsent(err) {
+	if vfs.IsAbsent(err) {
 		return origin{}, false, nil
 	}
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/objstore"
 	"kaas/internal/vfs"
@@ -21,14 +20,14 @@ const committedSuffix = ".committed"
 // Place is a volume's record of the terms that it has claimed. Each has a file of its own, so a deposed
 // archiver cannot overwrite what its successor has recorded.
 type Place struct {
-	Volume    uncached.Volume
+	Volume    vfs.Volume
 	Dir       string // made on demand; its parent must exist
 	ClusterID string
 }
 
 // PlaceAt returns the place of the volume with this home directory.
 func PlaceAt(fsys vfs.FS, home, clusterID string) Place {
-	return Place{Volume: uncached.At(fsys, home), Dir: filepath.Join(home, layout.BucketName), ClusterID: clusterID}
+	return Place{Volume: vfs.VolumeAt(fsys, home), Dir: filepath.Join(home, layout.BucketName), ClusterID: clusterID}
 }
 
 // Record durably notes that the volume may continue the cuts of a term.
@@ -80,7 +79,7 @@ func (p Place) settle(s objstore.Store, own Term) error {
 	kept := 0
 	for _, t := range slices.Backward(terms) {
 		url, err := p.Volume.ReadFile(filepath.Join(p.Dir, t.String()), limits.BucketNameBytes)
-		if err != nil && !uncached.IsAbsent(err) {
+		if err != nil && !vfs.IsAbsent(err) {
 			return err
 		}
 		if string(url) != s.String()+"\n" || t.Compare(own) >= 0 {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/lineage"
 	"kaas/internal/objstore"
@@ -78,7 +77,7 @@ func (p Place) WriteLastCut(s objstore.Store, at time.Time) error {
 // LastCut returns the zero value for a file that is missing or damaged.
 func (p Place) LastCut() (LastCut, error) {
 	content, err := p.Volume.ReadFile(filepath.Join(p.Dir, lastCutName), 2*limits.BucketNameBytes)
-	if err != nil && !uncached.IsAbsent(err) {
+	if err != nil && !vfs.IsAbsent(err) {
 		return LastCut{}, err
 	}
 	ms, rest, intact := lineage.DecodeTime(content)

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/uncached"
 	"kaas/internal/crc32c"
 	"kaas/internal/objstore"
 	"kaas/internal/testkit/testutil"
@@ -75,7 +74,7 @@ func (w *world) options() Options {
 }
 
 func (w *world) place() Place {
-	return Place{uncached.Volume{FS: vfs.OS, Local: true}, filepath.Join(testutil.MemoryDir(w.t), "kaas-bucket"), "cluster"}
+	return Place{vfs.Volume{FS: vfs.OS, Local: true}, filepath.Join(testutil.MemoryDir(w.t), "kaas-bucket"), "cluster"}
 }
 
 // clone copies a volume's place.

@@ -21,7 +21,6 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/codec/batch"
-	"kaas/internal/base/uncached"
 	"kaas/internal/objstore"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
@@ -68,7 +67,7 @@ func (f *fixture) claim() {
 	t := f.t
 	home := t.TempDir()
 	var err error
-	f.writer, err = bucket.Claim(t.Context(), f.memory, bucket.Place{Volume: uncached.At(vfs.OS, home), Dir: filepath.Join(home, "place"), ClusterID: "c"}, bucket.Options{})
+	f.writer, err = bucket.Claim(t.Context(), f.memory, bucket.Place{Volume: vfs.VolumeAt(vfs.OS, home), Dir: filepath.Join(home, "place"), ClusterID: "c"}, bucket.Options{})
 	testutil.Must(t, err)
 }
 

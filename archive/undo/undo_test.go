@@ -18,7 +18,6 @@ import (
 	"kaas/archive/bucket"
 	"kaas/cluster/trash"
 	"kaas/codec/batch"
-	"kaas/internal/base/uncached"
 	"kaas/internal/objstore"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
@@ -44,7 +43,7 @@ func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, store: new(objstore.Memory), home: testutil.MemoryDir(t)}
 	place := testutil.MemoryDir(t)
 	var err error
-	f.writer, err = bucket.Claim(t.Context(), f.store, bucket.Place{Volume: uncached.At(vfs.OS, place), Dir: place, ClusterID: "one"}, bucket.Options{})
+	f.writer, err = bucket.Claim(t.Context(), f.store, bucket.Place{Volume: vfs.VolumeAt(vfs.OS, place), Dir: place, ClusterID: "one"}, bucket.Options{})
 	testutil.Must(t, err)
 	testutil.Must(t, os.Mkdir(filepath.Join(f.home, layout.ResourcesName), 0o755))
 	f.setCluster("one")

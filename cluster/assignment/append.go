@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 )
@@ -137,11 +136,11 @@ func (f *files) prune() error {
 
 // Create writes the first entry of a log into dir, unless there is a log already. Several processes
 // may call it at once; Open tells whose state counts.
-func Create(volume uncached.Volume, dir string, state *State) error {
+func Create(volume vfs.Volume, dir string, state *State) error {
 	if err := volume.MakeDir(dir); err != nil {
 		return err
 	}
-	f := &files{volume: volume, dir: dir, block: vfs.AlignedBytes(uncached.BlockBytes)}
+	f := &files{volume: volume, dir: dir, block: vfs.AlignedBytes(vfs.BlockBytes)}
 	if end, err := f.findEnd(header{}); end > 0 || err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 )
@@ -19,7 +18,7 @@ func TestOnlyASoleUserOnCephFSSkipsTheReadOfAnUnchangedHead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			testutil.Must(t, Create(uncached.At(vfs.OS, dir), dir, NewState("c")))
+			testutil.Must(t, Create(vfs.VolumeAt(vfs.OS, dir), dir, NewState("c")))
 			writer := openLog(t, dir, paused)
 			f := &openLog(t, dir, paused).files
 			f.onCephFS, f.unshared = test.onCephFS, test.unshared

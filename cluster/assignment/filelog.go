@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/obs"
@@ -32,7 +31,7 @@ var ErrClosed = errors.New("the assignment log is closed")
 
 // Options configure Open.
 type Options struct {
-	Volume uncached.Volume
+	Volume vfs.Volume
 	Dir    string
 	Logger *slog.Logger
 
@@ -91,8 +90,8 @@ func Open(o Options) (*FileLog, error) {
 	l := &FileLog{
 		files: files{
 			volume: o.Volume, dir: o.Dir, logger: cmp.Or(o.Logger, obs.Discard()), link: o.link,
-			interval: cmp.Or(o.interval, assignmentSnapshotInterval), block: vfs.AlignedBytes(uncached.BlockBytes),
-			reopens: !uncached.Tested(o.Dir), onCephFS: vfs.OnCephFS(o.Dir),
+			interval: cmp.Or(o.interval, assignmentSnapshotInterval), block: vfs.AlignedBytes(vfs.BlockBytes),
+			reopens: !vfs.UncachedIsTested(o.Dir), onCephFS: vfs.OnCephFS(o.Dir),
 		},
 		warnings: obs.Limited{Every: limits.AssignmentWarningInterval},
 		requests: make(chan *request), wake: make(chan struct{}, 1), close: cancel, closed: ctx.Done(), stopped: make(chan struct{}),

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
@@ -28,13 +27,13 @@ const testInterval = 4
 func newLog(t testing.TB) (a, b string) {
 	a, b = testutil.TwoMounts(t)
 	a, b = filepath.Join(a, "cluster"), filepath.Join(b, "cluster")
-	testutil.Must(t, Create(uncached.At(vfs.OS, filepath.Dir(a)), a, NewState("c")))
+	testutil.Must(t, Create(vfs.VolumeAt(vfs.OS, filepath.Dir(a)), a, NewState("c")))
 	return a, b
 }
 
 func openLog(t testing.TB, dir string, options ...func(*Options)) *FileLog {
 	t.Helper()
-	o := Options{Volume: uncached.At(vfs.OS, filepath.Dir(dir)), Dir: dir, interval: testInterval}
+	o := Options{Volume: vfs.VolumeAt(vfs.OS, filepath.Dir(dir)), Dir: dir, interval: testInterval}
 	for _, option := range options {
 		option(&o)
 	}
@@ -253,14 +252,14 @@ func TestWriterDiesBeforeHead(t *testing.T) {
 func TestHeadHeals(t *testing.T) {
 	a, b := newLog(t)
 	writer, name := openLog(t, a), filepath.Join(b, headName)
-	volume := uncached.At(vfs.OS, b)
-	old, err := volume.ReadFile(name, uncached.BlockBytes)
+	volume := vfs.VolumeAt(vfs.OS, b)
+	old, err := volume.ReadFile(name, vfs.BlockBytes)
 	testutil.Must(t, err)
 	update(t, writer, 2, increment)
 	for _, content := range [][]byte{old, []byte("torn")} {
 		testutil.Must(t, volume.WriteSynced(name, 0, content))
 		testutil.Await(t, "head names entry 3", func() bool {
-			content, _ := volume.ReadFile(name, uncached.BlockBytes)
+			content, _ := volume.ReadFile(name, vfs.BlockBytes)
 			h, _, _ := parseHeader(content)
 			return h.number == 3
 		})
@@ -285,7 +284,7 @@ func TestDamageIsReported(t *testing.T) {
 			a, b := newLog(t)
 			update(t, openLog(t, a, paused), 2, increment)
 			testutil.Must(t, damage(filepath.Join(a, entryName(number))))
-			_, err := Open(Options{Volume: uncached.At(vfs.OS, b), Dir: b})
+			_, err := Open(Options{Volume: vfs.VolumeAt(vfs.OS, b), Dir: b})
 			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), entryName(number)) {
 				t.Errorf("entry %d %s: got %v", number, kind, err)
 			}

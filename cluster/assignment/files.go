@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/crc32c"
 	"kaas/internal/vfs"
 )
@@ -28,7 +27,7 @@ var errGone = errors.New("the entry has been removed")
 //   - If an entry is true, so are its ancestors. Only true entries are written to head.
 //   - The highest number in the directory is true.
 type files struct {
-	volume uncached.Volume
+	volume vfs.Volume
 	dir    string
 	logger *slog.Logger
 	link   func(from, to string) error
@@ -54,7 +53,7 @@ type files struct {
 
 func (f *files) path(name string) string { return filepath.Join(f.dir, name) }
 
-// change runs a call that changes the directory. See uncached.Volume.Change.
+// change runs a call that changes the directory. See vfs.Volume.Change.
 func (f *files) change(call func() error) error {
 	if f.unshared {
 		return call()
@@ -142,7 +141,7 @@ func (f *files) reload(head header) error {
 		}
 		switch {
 		case readErr != nil && end <= read:
-			if uncached.IsAbsent(readErr) {
+			if vfs.IsAbsent(readErr) {
 				readErr = fmt.Errorf("%w: %w", ErrDamaged, readErr)
 			}
 			return readErr
@@ -196,7 +195,7 @@ func (f *files) accept(state *State, last, head header) error {
 func (f *files) verify(want header) error {
 	f.volume.Revalidate(f.path(entryName(want.number)))
 	found, _, err := f.read(want.number, false)
-	if uncached.IsAbsent(err) || err == nil && found != want {
+	if vfs.IsAbsent(err) || err == nil && found != want {
 		return errGone
 	}
 	return err
@@ -219,7 +218,7 @@ func (f *files) read(number int64, withBody bool) (h header, body []byte, err er
 
 func (f *files) readOpen(file vfs.File, withBody bool) (h header, body []byte, err error) {
 	content := f.block
-	n, err := uncached.ReadBlocks(file, content, 0)
+	n, err := vfs.ReadBlocks(file, content, 0)
 	if err != nil {
 		return h, nil, err
 	}
@@ -230,7 +229,7 @@ func (f *files) readOpen(file vfs.File, withBody bool) (h header, body []byte, e
 	end := start + h.bodyBytes
 	if end > len(content) {
 		content = vfs.AlignedBytes(end)
-		if n, err = uncached.ReadBlocks(file, content[:cap(content)], 0); err != nil {
+		if n, err = vfs.ReadBlocks(file, content[:cap(content)], 0); err != nil {
 			return h, nil, err
 		}
 	}
@@ -248,7 +247,7 @@ func (f *files) readHead() (h header, err error) {
 		}
 	}
 	if f.head == nil {
-		if f.head, err = f.volume.Open(f.path(headName), 0); uncached.IsAbsent(err) {
+		if f.head, err = f.volume.Open(f.path(headName), 0); vfs.IsAbsent(err) {
 			return h, nil
 		} else if err != nil {
 			return h, err
@@ -261,7 +260,7 @@ func (f *files) readHead() (h header, err error) {
 }
 
 func (f *files) readOpenHead() (h header, err error) {
-	n, err := uncached.ReadBlocks(f.head, f.block, 0)
+	n, err := vfs.ReadBlocks(f.head, f.block, 0)
 	if err != nil {
 		return h, errors.Join(&fs.PathError{Op: "read", Path: f.path(headName), Err: err}, f.closeHead())
 	}

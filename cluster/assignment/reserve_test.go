@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
@@ -33,7 +32,7 @@ func TestOneOfThreeFirstStartsMakesTheReserve(t *testing.T) {
 			return nil
 		}}
 		dir := filepath.Join(root, "cluster")
-		starts.Go(func() { testutil.Must(t, Create(uncached.At(fsys, root), dir, NewState("c"))) })
+		starts.Go(func() { testutil.Must(t, Create(vfs.VolumeAt(fsys, root), dir, NewState("c"))) })
 	}
 	starts.Wait()
 	if got := renames.Load(); got != limits.AssignmentReserveFiles {
@@ -44,7 +43,7 @@ func TestOneOfThreeFirstStartsMakesTheReserve(t *testing.T) {
 func TestNewControllerMakesTheReserve(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "cluster")
-	testutil.Must(t, Create(uncached.Volume{FS: vfs.OS}, dir, NewState("c")))
+	testutil.Must(t, Create(vfs.Volume{FS: vfs.OS}, dir, NewState("c")))
 	b := enter(t, dir, 1)
 	b.Connect(b, 1)
 	update(t, b, 1, func(c *Change) error {

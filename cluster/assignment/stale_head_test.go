@@ -3,7 +3,6 @@ package assignment
 import (
 	"testing"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/testkit/stalefs"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
@@ -11,11 +10,11 @@ import (
 
 func TestPollSeesTheHeadWhereOpenFilesAreStale(t *testing.T) {
 	dir := testutil.MemoryDir(t)
-	testutil.Must(t, Create(uncached.At(vfs.OS, dir), dir, NewState("c")))
+	testutil.Must(t, Create(vfs.VolumeAt(vfs.OS, dir), dir, NewState("c")))
 	var logs [2]*FileLog
 	for i := range logs {
 		mount := stalefs.Mount(t, dir, stalefs.UntilReopened)
-		log, err := Open(Options{Volume: uncached.At(vfs.OS, mount), Dir: mount, noPoll: true})
+		log, err := Open(Options{Volume: vfs.VolumeAt(vfs.OS, mount), Dir: mount, noPoll: true})
 		testutil.Must(t, err)
 		t.Cleanup(func() { testutil.Must(t, log.Close()) })
 		logs[i] = log

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/uncached"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 )
@@ -76,7 +75,7 @@ func benchmarkAppend(b *testing.B, state *assignment.State, edit func(*assignmen
 	for range b.N {
 		b.StopTimer()
 		dir := filepath.Join(b.TempDir(), "cluster")
-		volume := uncached.At(vfs.OS, filepath.Dir(dir))
+		volume := vfs.VolumeAt(vfs.OS, filepath.Dir(dir))
 		testutil.Must(b, assignment.Create(volume, dir, state))
 		var err error
 		var logs [2]*assignment.FileLog

@@ -9,7 +9,7 @@ import (
 	"kaas/cluster/assignment"
 	"kaas/cluster/sharedvolume"
 	"kaas/cluster/trash"
-	"kaas/internal/base/uncached"
+	"kaas/internal/vfs"
 )
 
 // AddToTrash puts a topic with a new id into the trash of a cluster, whose brokers may run. It gives the
@@ -51,7 +51,7 @@ func AddToTrash(ctx context.Context, pool *sharedvolume.Pool, e *trash.Entry, mo
 	if err != nil {
 		return err
 	}
-	logDir, files := home.IncarnationDir(holder), uncached.At(dir.FS, home.Path)
+	logDir, files := home.IncarnationDir(holder), vfs.VolumeAt(dir.FS, home.Path)
 	if err = files.MakeDir(filepath.Dir(logDir)); err == nil {
 		err = files.MakeDir(logDir)
 	}

@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -186,7 +185,7 @@ func (c *cleaner) clean(ctx context.Context, v Volume) error {
 	}
 	if err == nil {
 		// The log is about to say that the records are gone.
-		if err = v.files.FS.SyncDir(dir); uncached.IsAbsent(err) {
+		if err = v.files.FS.SyncDir(dir); vfs.IsAbsent(err) {
 			err = nil
 		}
 	}
@@ -209,7 +208,7 @@ func (c *cleaner) cleanPartition(v Volume, d partitionDir, copies int) error {
 	}
 	// Half of a directory could lack its topic id.
 	aside := filepath.Join(filepath.Dir(d.path), layout.AsideDir(d.name, d.key.index, checkpoint.RandomUUID(), layout.DeleteDirSuffix))
-	if err := v.files.FS.Rename(d.path, aside); uncached.IsAbsent(err) {
+	if err := v.files.FS.Rename(d.path, aside); vfs.IsAbsent(err) {
 		return nil
 	} else if err != nil {
 		return err

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/uncached"
 	"kaas/internal/clock"
 	"kaas/internal/vfs"
 )
@@ -33,7 +32,7 @@ const sealSettle = 2500 * time.Millisecond
 // fenceBlock is the content of a fence. Only the exact block of a live fence passes a check, so a
 // torn or damaged one counts as sealed.
 func fenceBlock(id assignment.IncarnationID, word string) []byte {
-	return uncached.TextBlock(fmt.Sprintf("kaas-fence 1 %d %s", id, word))
+	return vfs.TextBlock(fmt.Sprintf("kaas-fence 1 %d %s", id, word))
 }
 
 // Fence is an incarnation's view of its own fence file.
@@ -47,7 +46,7 @@ type Fence struct {
 
 	mu sync.Mutex
 	// +checklocks:mu
-	reader *uncached.BlockReader
+	reader *vfs.BlockReader
 }
 
 // openFence succeeds only if the fence is live.
@@ -139,7 +138,7 @@ func (p *Pool) sealAndSettle(ctx context.Context, id assignment.IncarnationID) e
 // mayReadStale looks at all volumes, because a takeover reads a journal on each.
 func (p *Pool) mayReadStale() bool {
 	for _, v := range p.volumes[1:] {
-		if !uncached.Tested(v.Path) {
+		if !vfs.UncachedIsTested(v.Path) {
 			return true
 		}
 	}
@@ -153,7 +152,7 @@ func (p *Pool) Proofs() *ProofMount { return p.Home().proofs }
 func seal(home Volume, id assignment.IncarnationID) error {
 	name := filepath.Join(home.dir(id), FenceName)
 	err := home.files.OverwriteBlock(name, fenceBlock(id, fenceSealed))
-	if uncached.IsAbsent(err) {
+	if vfs.IsAbsent(err) {
 		// Either it was sealed and cleaned up, or its owner has yet to create it and will then read the log.
 		return home.checkMounted()
 	}

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/restorenote"
 	"kaas/internal/vfs"
@@ -131,7 +130,7 @@ func checkComplete(mounts []mount) error {
 		name = filepath.Join(home.dir(migrated), layout.KnownDirsName)
 	}
 	content, err := home.files.ReadFile(name, limits.StoreFileBytes)
-	if err != nil && !uncached.IsAbsent(err) {
+	if err != nil && !vfs.IsAbsent(err) {
 		return err
 	}
 	for line := range strings.Lines(string(content)) {

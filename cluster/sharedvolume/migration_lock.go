@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
@@ -108,8 +107,8 @@ func (m *migration) claim(ctx context.Context, home Volume) (_ context.Context, 
 		return nil, nil, err
 	}
 	if number > 0 {
-		beat, err := home.files.ReadFile(claimName(home, number), uncached.BlockBytes)
-		if err != nil && !uncached.IsAbsent(err) {
+		beat, err := home.files.ReadFile(claimName(home, number), vfs.BlockBytes)
+		if err != nil && !vfs.IsAbsent(err) {
 			return nil, nil, err
 		}
 		if m.blockedFor(string(beat)) < m.migrationTimeout || err != nil {
@@ -121,7 +120,7 @@ func (m *migration) claim(ctx context.Context, home Volume) (_ context.Context, 
 	if err := home.files.PutIfAbsent(name, []byte(own), 0o640); err != nil {
 		return nil, nil, err
 	}
-	if found, err := home.files.ReadFile(name, uncached.BlockBytes); err != nil && !uncached.IsAbsent(err) {
+	if found, err := home.files.ReadFile(name, vfs.BlockBytes); err != nil && !vfs.IsAbsent(err) {
 		return nil, nil, err
 	} else if string(found) != own {
 		return nil, nil, busy

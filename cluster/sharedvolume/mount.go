@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/uncached"
+	"kaas/internal/vfs"
 )
 
 // probeLifetime is when a probe is removed whose proof was abandoned.
@@ -21,7 +21,7 @@ const probeLifetime = time.Minute
 // ProofMount is this process's side of proofs, and knows how its fence must be read. Its methods may be
 // called concurrently.
 type ProofMount struct {
-	files   uncached.Volume
+	files   vfs.Volume
 	root    string
 	logger  *slog.Logger
 	reopens atomic.Bool
@@ -31,13 +31,13 @@ type ProofMount struct {
 type probe struct {
 	mu sync.Mutex
 	// +checklocks:mu
-	reader *uncached.BlockReader
+	reader *vfs.BlockReader
 }
 
 // NewProofMount returns the side of the volume at root.
-func NewProofMount(files uncached.Volume, root string, logger *slog.Logger) *ProofMount {
+func NewProofMount(files vfs.Volume, root string, logger *slog.Logger) *ProofMount {
 	m := &ProofMount{files: files, root: root, logger: logger}
-	m.reopens.Store(!uncached.Tested(root))
+	m.reopens.Store(!vfs.UncachedIsTested(root))
 	return m
 }
 
@@ -51,14 +51,14 @@ func (m *ProofMount) Do(_ context.Context, step ProofStep) (ProofOutcome, error)
 		return ProofOutcome{}, fmt.Errorf("%q is not the name of a probe", step.File)
 	}
 	name := filepath.Join(m.root, step.File)
-	block := uncached.TextBlock(fmt.Sprintf("kaas-fence-probe 1 %d", step.Round))
+	block := vfs.TextBlock(fmt.Sprintf("kaas-fence-probe 1 %d", step.Round))
 	var err error
 	switch step.Action {
 	case actionCreate:
 		err = m.create(name, block)
 	case actionWrite:
 		err = m.files.OverwriteBlock(name, block)
-		if uncached.IsAbsent(err) {
+		if vfs.IsAbsent(err) {
 			// A seal takes a missing fence for sealed. The check shows whether that is true.
 			_, err = m.files.FS.Stat(filepath.Dir(name))
 		}

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/lineage"
 	"kaas/internal/vfs"
@@ -286,11 +285,11 @@ func (m mount) has(name string) bool {
 // create makes the directory if it does not exist.
 func (m *mount) create() error {
 	err := makeAll(m.files, m.Path)
-	m.files = uncached.At(m.files.FS, m.Path)
+	m.files = vfs.VolumeAt(m.files.FS, m.Path)
 	return err
 }
 
-func makeAll(files uncached.Volume, dir string) error {
+func makeAll(files vfs.Volume, dir string) error {
 	if exists, err := files.Exists(dir); exists || err != nil {
 		return err
 	}
@@ -338,7 +337,7 @@ func lookAtAll(o Options) (mounts []mount, err error) {
 }
 
 func lookAt(fsys vfs.FS, path string) (m mount, err error) {
-	files := uncached.At(fsys, path)
+	files := vfs.VolumeAt(fsys, path)
 	// The listing comes first. Whatever it shows of a volume was made after meta.properties.
 	if m.entries, err = files.List(path); err != nil {
 		return m, fmt.Errorf("log directory %s cannot be used: %w", path, err)

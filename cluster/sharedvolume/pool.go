@@ -14,7 +14,7 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/base/absence"
-	"kaas/internal/base/uncached"
+	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
 
@@ -42,7 +42,7 @@ type Volume struct {
 	// Local is true for a file system that only this machine can mount.
 	Local bool
 
-	files  uncached.Volume
+	files  vfs.Volume
 	proofs *ProofMount // only of the home volume of a Pool
 }
 

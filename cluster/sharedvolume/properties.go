@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/uncached"
 	"kaas/internal/crc32c"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
@@ -57,10 +56,10 @@ func (p properties) replace(v Volume) error {
 	return vfs.WriteFileAtomic(v.files.FS, v.join(checkpoint.MetaName), v.Path, p.encode())
 }
 
-func readProperties(files uncached.Volume, dir string) (p properties, found bool, err error) {
+func readProperties(files vfs.Volume, dir string) (p properties, found bool, err error) {
 	name := filepath.Join(dir, checkpoint.MetaName)
 	content, err := files.ReadFile(name, limits.StoreFileBytes)
-	if uncached.IsAbsent(err) {
+	if vfs.IsAbsent(err) {
 		return p, false, checkpoint.CheckRestored(files.FS, dir, nil)
 	}
 	if err == nil {

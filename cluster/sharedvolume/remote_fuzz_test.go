@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/obs"
@@ -31,7 +30,7 @@ func FuzzPeerRequests(f *testing.F) {
 		for _, name := range kept {
 			testutil.Must(t, os.WriteFile(name, []byte("kept"), 0o600))
 		}
-		m := NewProofMount(uncached.At(vfs.OS, root), root, obs.Discard())
+		m := NewProofMount(vfs.VolumeAt(vfs.OS, root), root, obs.Discard())
 		for line := range bytes.Lines(requests) {
 			var step ProofStep
 			if json.Unmarshal(line, &step) == nil && strings.Count(step.File, "..") > 1 {

@@ -170,7 +170,7 @@ func (r *runWriter) write(line []byte) error {
 		return r.file.Datasync()
 	}
 	// A full sync also makes the MDS of CephFS write its journal. That ends, within a second, the
-	// waits of any client that uncached.Volume.Change describes.
+	// waits of any client that vfs.Volume.Change describes.
 	return os.NewSyscallError("fsync", unix.Fsync(r.file.FD()))
 }
 

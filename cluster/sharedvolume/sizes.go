@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/meta"
@@ -41,7 +40,7 @@ func (p *Pool) ReadSizes(id assignment.IncarnationID) (Sizes, error) {
 	name := filepath.Join(p.Home().dir(id), SizesName)
 	content, err := p.Home().files.ReadFile(name, limits.AssignmentEntryBytes)
 	// Earlier releases do not sync it, so a power failure may have left it empty.
-	if uncached.IsAbsent(err) || err == nil && len(content) == 0 {
+	if vfs.IsAbsent(err) || err == nil && len(content) == 0 {
 		return nil, nil
 	}
 	if err != nil {

@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
@@ -99,7 +98,7 @@ func (p *Pool) resume(ctx context.Context, self assignment.Incarnation) (*Incarn
 	}
 	self.ID = old.ID
 	fence, err := openFence(p.Home(), self.ID)
-	if uncached.IsAbsent(err) || errors.Is(err, ErrSealed) {
+	if vfs.IsAbsent(err) || errors.Is(err, ErrSealed) {
 		return nil, errCannotResume
 	}
 	if err != nil {

@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 )
@@ -105,8 +104,8 @@ func (l *load) countRequests(what string, partitions int, work func()) {
 
 // timeReads reads a file on a broker's mount as the broker reads its fence, until stop is called.
 func (l *load) timeReads(b *brokerService) (stop func() (slowest time.Duration)) {
-	files, name := uncached.Volume{FS: vfs.OS}, fmt.Sprintf("%s/mount-%d/fence", l.dir, b.id)
-	l.must(files.WriteSynced(name, vfs.Create, uncached.TextBlock("live")))
+	files, name := vfs.Volume{FS: vfs.OS}, fmt.Sprintf("%s/mount-%d/fence", l.dir, b.id)
+	l.must(files.WriteSynced(name, vfs.Create, vfs.TextBlock("live")))
 	reader, err := files.OpenBlock(name)
 	l.must(err)
 	ctx, cancel := context.WithCancel(l.ctx)

@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 )
@@ -22,8 +21,8 @@ func TestCephResetFailsTheFence(t *testing.T) {
 	testutil.Nightly(t, "needs a Ceph cluster of its own")
 	r := prepareCluster(t, os.Getenv("KAAS_BIN"), 0, "")
 	mount := filepath.Join(r.dir, "mount-0")
-	volume, name := uncached.At(vfs.OS, mount), filepath.Join(mount, "fence")
-	r.must(volume.PutIfAbsent(name, uncached.TextBlock("live"), 0o664))
+	volume, name := vfs.VolumeAt(vfs.OS, mount), filepath.Join(mount, "fence")
+	r.must(volume.PutIfAbsent(name, vfs.TextBlock("live"), 0o664))
 	fence, err := volume.OpenBlock(name)
 	r.must(err)
 	defer fence.Close()
@@ -38,7 +37,7 @@ func TestCephResetFailsTheFence(t *testing.T) {
 		if _, err := segment.WriteAt([]byte("record"), 0); !errors.Is(err, syscall.EBADF) {
 			return fmt.Errorf("a write to an open file returns %v", err)
 		}
-		_, err := volume.ReadFile(name, uncached.BlockBytes)
+		_, err := volume.ReadFile(name, vfs.BlockBytes)
 		return err
 	})
 	r.must(context.Cause(r.ctx))

@@ -6,8 +6,8 @@ import (
 	"math"
 	"path/filepath"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/crc32c"
+	"kaas/internal/vfs"
 )
 
 // Unknown is the time of a file that is empty or damaged. It is later than every mark, because a
@@ -33,9 +33,9 @@ func DecodeTime(content []byte) (ms int64, rest []byte, ok bool) {
 }
 
 // WriteTime durably overwrites a file with a time. It creates the file and its directory if needed.
-func WriteTime(v uncached.Volume, name string, ms int64) error {
+func WriteTime(v vfs.Volume, name string, ms int64) error {
 	err := v.WriteSynced(name, 0, EncodeTime(ms))
-	if !uncached.IsAbsent(err) {
+	if !vfs.IsAbsent(err) {
 		return err
 	}
 	if err := v.MakeDir(filepath.Dir(name)); err != nil {
@@ -45,10 +45,10 @@ func WriteTime(v uncached.Volume, name string, ms int64) error {
 }
 
 // ReadTime returns what WriteTime has written, or Unknown.
-func ReadTime(v uncached.Volume, name string) (ms int64, found bool, err error) {
+func ReadTime(v vfs.Volume, name string) (ms int64, found bool, err error) {
 	for range readAttempts {
-		content, err := v.ReadFile(name, uncached.BlockBytes)
-		if uncached.IsAbsent(err) {
+		content, err := v.ReadFile(name, vfs.BlockBytes)
+		if vfs.IsAbsent(err) {
 			return Unknown, false, nil
 		}
 		if err != nil {

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/lineage"
+	"kaas/internal/vfs"
 )
 
 // Name is the file in the home directory, or in the root of a cluster's home volume.
@@ -38,9 +38,9 @@ func (n Note) Encode() []byte {
 }
 
 // Read returns nil if there is no such file.
-func Read(v uncached.Volume, path string) (*Note, error) {
-	content, err := v.ReadFile(path, uncached.BlockBytes)
-	if uncached.IsAbsent(err) {
+func Read(v vfs.Volume, path string) (*Note, error) {
+	content, err := v.ReadFile(path, vfs.BlockBytes)
+	if vfs.IsAbsent(err) {
 		return nil, nil
 	}
 	if err != nil {
@@ -59,7 +59,7 @@ func Read(v uncached.Volume, path string) (*Note, error) {
 // ReadTopic returns the note of a topic that was restored alone, after those of all earlier such
 // restores. An earlier one may have been undone, so that this topic knows nothing of its ids. There
 // are no notes for any other topic. dir is the trash's directory.
-func ReadTopic(v uncached.Volume, dir string, id [16]byte) ([]Note, error) {
+func ReadTopic(v vfs.Volume, dir string, id [16]byte) ([]Note, error) {
 	own, err := Read(v, filepath.Join(dir, TopicName(id)))
 	if own == nil {
 		return nil, err

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 )
@@ -19,7 +18,7 @@ func TestFormat1(t *testing.T) {
 	if got := want.Encode(); string(got) != string(stored) {
 		t.Errorf("encoded as %q, want %q", got, stored)
 	}
-	got, err := Read(uncached.At(vfs.OS, "testdata"), filepath.Join("testdata", Name))
+	got, err := Read(vfs.VolumeAt(vfs.OS, "testdata"), filepath.Join("testdata", Name))
 	if err != nil || got == nil || *got != want {
 		t.Errorf("read %v, %v, want %v", got, err, want)
 	}
@@ -27,7 +26,7 @@ func TestFormat1(t *testing.T) {
 
 func TestOnlyAMissingFileMeansNoRestore(t *testing.T) {
 	root := t.TempDir()
-	volume, path := uncached.At(vfs.OS, root), filepath.Join(root, Name)
+	volume, path := vfs.VolumeAt(vfs.OS, root), filepath.Join(root, Name)
 	if note, err := Read(volume, path); note != nil || err != nil {
 		t.Errorf("without the file: %v, %v", note, err)
 	}
@@ -51,7 +50,7 @@ func TestTopicNameIsFixed(t *testing.T) {
 
 func TestTopicHasItsNoteAfterTheEarlierOnes(t *testing.T) {
 	dir := t.TempDir()
-	volume := uncached.At(vfs.OS, dir)
+	volume := vfs.VolumeAt(vfs.OS, dir)
 	write := func(name string, content []byte) {
 		testutil.Must(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
 	}

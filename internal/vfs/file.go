@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
-
-	"kaas/internal/base/atomicfile"
 )
 
 // osFile is a descriptor; Mem uses it too, over a memfd.
@@ -167,8 +165,8 @@ func WriteFileAtomic(fsys FS, name, dir string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	options := atomicfile.Options{SyncDir: dir, Cleanup: atomicfile.Keep}
-	return atomicfile.Replace(fsys, tmp, name, options, func() error {
+	options := ReplaceOptions{SyncDir: dir, Cleanup: KeepTemporary}
+	return Replace(fsys, tmp, name, options, func() error {
 		_, err := f.WriteAt(data, 0)
 		if err == nil {
 			err = f.Datasync()

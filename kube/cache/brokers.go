@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"kaas/internal/base/atomicfile"
 	"kaas/internal/vfs"
 	"kaas/meta"
 )
@@ -95,8 +94,8 @@ func writePrivate(fsys vfs.FS, dir, name string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	options := atomicfile.Options{SyncDir: dir, Cleanup: atomicfile.RemoveIfIncomplete}
-	return atomicfile.Replace(fsys, path+".tmp", path, options, func() error {
+	options := vfs.ReplaceOptions{SyncDir: dir, Cleanup: vfs.RemoveIfIncomplete}
+	return vfs.Replace(fsys, path+".tmp", path, options, func() error {
 		return errors.Join(file.WriteSync(content, 0), file.Close())
 	})
 }

@@ -14,8 +14,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/atomicfile"
-	"kaas/internal/base/readback"
 	"kaas/internal/crc32c"
 	"kaas/internal/service/kinds"
 	"kaas/internal/vfs"
@@ -128,8 +126,8 @@ func (f *cacheFile) load() error {
 	}
 	f.exists = true
 	// If a write of the previous process failed, lines appended to the same blocks could be lost.
-	err = readback.Check(f.fs, f.path(), readback.Bytes(0, content[:f.sizeBytes]))
-	if errors.Is(err, readback.ErrDiffers) {
+	err = vfs.CheckOnDisk(f.fs, f.path(), vfs.ExpectBytes(0, content[:f.sizeBytes]))
+	if errors.Is(err, vfs.ErrDiskDiffers) {
 		return f.rewrite()
 	}
 	if err != nil {
@@ -325,8 +323,8 @@ func (f *cacheFile) rewrite() error {
 	if err != nil {
 		return err
 	}
-	options := atomicfile.Options{Cleanup: atomicfile.RemoveIfIncomplete}
-	err = atomicfile.Replace(f.fs, temporary, f.path(), options, func() error {
+	options := vfs.ReplaceOptions{Cleanup: vfs.RemoveIfIncomplete}
+	err = vfs.Replace(f.fs, temporary, f.path(), options, func() error {
 		if err := errors.Join(file.WriteSync(content, 0), file.Close()); err != nil {
 			return err
 		}

@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"kaas/internal/base/atomicfile"
 	"kaas/internal/limits"
 	"kaas/internal/parallel"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 
@@ -303,7 +303,7 @@ func (s *Store) replace(change *fileChange) error {
 		return nil
 	}
 	before := s.files[change.path]
-	return atomicfile.Replace(s.fs, tempName(change.path), change.path, atomicfile.Options{}, func() error {
+	return vfs.Replace(s.fs, tempName(change.path), change.path, vfs.ReplaceOptions{}, func() error {
 		return stillAsRead(s.fs, change.path, before)
 	})
 }

@@ -18,8 +18,6 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/base/atomicfile"
-	"kaas/internal/base/readback"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/meta"
@@ -226,7 +224,7 @@ func openJournal(fsys vfs.FS, dir, home string, logger *slog.Logger, now time.Ti
 		return j, j.rewrite()
 	}
 	// If a write of the previous process failed, lines appended to the same blocks could be lost.
-	if err := readback.Check(fsys, j.path(), readback.Bytes(0, content[:whole])); err != nil {
+	if err := vfs.CheckOnDisk(fsys, j.path(), vfs.ExpectBytes(0, content[:whole])); err != nil {
 		logger.Warn("the resource journal is written again", "reason", err)
 		return j, j.rewrite()
 	}
@@ -405,8 +403,8 @@ func readFile(fsys vfs.FS, path string, maxBytes int64) ([]byte, error) {
 // or the new content, and perhaps the file beside it, whose name readers skip.
 // Only the broker's user may read the file. last, when given, is asked just before the rename and may still refuse.
 func replaceFile(fsys vfs.FS, path string, content []byte, last func() error) error {
-	options := atomicfile.Options{SyncDir: filepath.Dir(path)}
-	return atomicfile.Replace(fsys, tempName(path), path, options, func() error {
+	options := vfs.ReplaceOptions{SyncDir: filepath.Dir(path)}
+	return vfs.Replace(fsys, tempName(path), path, options, func() error {
 		err := stageFile(fsys, path, content, true)
 		if err == nil && last != nil {
 			err = last()

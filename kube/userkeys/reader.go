@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"kaas/auth"
-	"kaas/internal/base/atomicfile"
 	"kaas/internal/limits"
+	"kaas/internal/vfs"
 	"kaas/kube"
 	"kaas/meta"
 )
@@ -198,6 +198,6 @@ func writePrivateFile(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	options := atomicfile.Options{SyncDir: filepath.Dir(path), Cleanup: atomicfile.Keep}
-	return atomicfile.Write(atomicfile.OS, file, path, content, options)
+	options := vfs.ReplaceOptions{SyncDir: filepath.Dir(path), Cleanup: vfs.KeepTemporary}
+	return vfs.ReplaceFile(vfs.OSRenamer, file, path, content, options)
 }

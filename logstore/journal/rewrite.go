@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/readback"
 	"kaas/internal/storage/unwritten"
 	"kaas/internal/vfs"
 )
@@ -20,7 +19,7 @@ func writeUnlessThere(fsys vfs.FS, f vfs.File, name string, b []byte, at int64) 
 	if syncErr := f.Datasync(); syncErr != nil {
 		return errors.Join(err, syncErr)
 	}
-	if readback.Check(fsys, name, readback.Bytes(at, b)) == nil {
+	if vfs.CheckOnDisk(fsys, name, vfs.ExpectBytes(at, b)) == nil {
 		return nil
 	}
 	// The recovery point may lie between two batches of an entry.
@@ -29,7 +28,7 @@ func writeUnlessThere(fsys vfs.FS, f vfs.File, name string, b []byte, at int64) 
 		if batchErr != nil {
 			return errors.Join(err, batchErr)
 		}
-		if readback.Check(fsys, name, readback.Bytes(at, v)) != nil {
+		if vfs.CheckOnDisk(fsys, name, vfs.ExpectBytes(at, v)) != nil {
 			return &unwritten.Error{File: name, Position: at, Batches: b, Cause: err}
 		}
 		b, at = rest, at+int64(len(v))

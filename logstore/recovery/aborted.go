@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"kaas/internal/base/readback"
 	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -274,6 +273,6 @@ func (d *directory) diskLacksAborted(g *Segment) bool {
 	if !g.scanned {
 		return false
 	}
-	want := readback.Bytes(0, index.EncodeAbortedAll(*g.Aborted))
-	return readback.Check(d.fs, g.path(layout.TxnIndexSuffix), want) != nil
+	want := vfs.ExpectBytes(0, index.EncodeAbortedAll(*g.Aborted))
+	return vfs.CheckOnDisk(d.fs, g.path(layout.TxnIndexSuffix), want) != nil
 }

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/logscan"
 	"kaas/internal/crc32c"
 	"kaas/internal/limits"
@@ -225,8 +224,8 @@ func (d *directory) copyAside(f io.ReaderAt, at, size, from, to int64) (name str
 	if err != nil {
 		return "", err
 	}
-	options := atomicfile.Options{Cleanup: atomicfile.RemoveIfIncomplete}
-	err = atomicfile.Replace(d.fs, temporary, name, options, func() error {
+	options := vfs.ReplaceOptions{Cleanup: vfs.RemoveIfIncomplete}
+	err = vfs.Replace(d.fs, temporary, name, options, func() error {
 		_, err := io.Copy(io.NewOffsetWriter(out, 0), io.NewSectionReader(f, at, size-at))
 		if err == nil {
 			err = out.Datasync()

@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/readback"
+	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -187,7 +187,7 @@ func (s *scanner) scanFrom(g *Segment, next, at int64, b *index.Builder) (end in
 	sc := logfile.Scanner{File: f, At: at, Size: g.SizeBytes, HeadersOnly: point > g.BaseOffset}
 	defer sc.Close()
 	end = max(next, g.BaseOffset)
-	g.expected = new(readback.Expected)
+	g.expected = new(vfs.Expected)
 	for {
 		v, at, err := sc.Next()
 		if err != nil && !errors.Is(err, logfile.ErrTorn) {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/readback"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
@@ -39,7 +38,7 @@ func findOnDisk(in *Input, plan *Plan) (known onDisk) {
 	known.uncached = map[int64]bool{}
 	for _, g := range slices.Backward(plan.Segments) {
 		name := layout.SegmentFile(in.Dir, g.Base, layout.LogSuffix)
-		known.uncached[g.Base] = !readback.MayBeCached(in.FS, name)
+		known.uncached[g.Base] = !vfs.MayBeCached(in.FS, name)
 		if g.Base <= plan.Point {
 			break
 		}
@@ -104,7 +103,7 @@ func (d *directory) syncAndReadBack(g *Segment) error {
 	if err := g.close(); err != nil { // the name may get another file
 		return err
 	}
-	return readback.Ensure(d.fs, d.logger, g.path(layout.LogSuffix), *g.expected)
+	return vfs.EnsureOnDisk(d.fs, d.logger, g.path(layout.LogSuffix), *g.expected)
 }
 
 // writeAgain writes the records from an offset on over themselves, so that their pages are dirty

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/base/readback"
 	"kaas/internal/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/index"
@@ -89,7 +88,7 @@ func (g *Segment) writeIndex(suffix string, b []byte, at int64) error {
 	if err != nil || !mayHaveFailed {
 		return err
 	}
-	err = readback.Ensure(g.choreFS(), g.env.logger, g.Path(suffix), readback.Bytes(at, b))
+	err = vfs.EnsureOnDisk(g.choreFS(), g.env.logger, g.Path(suffix), vfs.ExpectBytes(at, b))
 	if err != nil {
 		g.madeNames = true // it may have failed after its rename
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/budget"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -28,13 +27,13 @@ var errChanged = errors.New("its files changed while they were linked")
 // relookupFS asks the server again before it believes that a name does not exist.
 type relookupFS struct {
 	vfs.FS
-	volume uncached.Volume
+	volume vfs.Volume
 }
 
 // bypassCaches returns a view of fsys that shows what other machines have written below dir.
 // CephFS needs it too: a listing from the cache of ceph-fuse 16 can lack a file that was linked.
 func bypassCaches(fsys vfs.FS, dir string) vfs.FS {
-	v := uncached.At(fsys, dir)
+	v := vfs.VolumeAt(fsys, dir)
 	if v.Local {
 		return fsys
 	}
@@ -109,7 +108,7 @@ func (s *Source) readState(outdated *volume.State) (*volume.State, error) {
 		// The inventory counts records that only the journal has, so it must not be the newer of the two.
 		state = volume.ReadCheckpoints(s.fs, s.logger, s.dir)
 		state.Journal, err = journal.ReadSealed(s.fs, s.cached, s.dir, entries, s.memory)
-		if !errors.Is(err, journal.ErrChanged) && !uncached.IsAbsent(err) {
+		if !errors.Is(err, journal.ErrChanged) && !vfs.IsAbsent(err) {
 			break
 		}
 	}
@@ -151,7 +150,7 @@ func (s *Source) checkJournal() error {
 // that it does not: a failed lookup may come from a cache.
 func listOptional(fsys vfs.FS, dir string) ([]vfs.Entry, error) {
 	entries, err := fsys.List(dir)
-	if !uncached.IsAbsent(err) {
+	if !vfs.IsAbsent(err) {
 		return entries, err
 	}
 	list := fsys.List

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -65,7 +64,7 @@ func (s *Source) Stage(ctx context.Context, r Request) (Result, error) {
 			continue
 		}
 		// The first view may be older than this call, so it does not prove that there is no copy.
-		if !uncached.IsAbsent(err) && !errors.Is(err, errChanged) && (attempt > 0 || !errors.Is(err, ErrNoCopy)) {
+		if !vfs.IsAbsent(err) && !errors.Is(err, errChanged) && (attempt > 0 || !errors.Is(err, ErrNoCopy)) {
 			return result, err
 		}
 		outdated = v

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/base/readback"
 	"kaas/internal/crc32c"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
@@ -155,7 +154,7 @@ func (d *Dir) syncInventory(trusted bool) error {
 	if err != nil {
 		return err
 	}
-	return readback.Check(d.fs, name, readback.Bytes(0, text))
+	return vfs.CheckOnDisk(d.fs, name, vfs.ExpectBytes(0, text))
 }
 
 // WriteListed replaces the inventory of a log directory. The caller has its lock.

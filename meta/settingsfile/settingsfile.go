@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/crc32c"
 	"kaas/internal/limits"
+	"kaas/internal/vfs"
 )
 
 // Name is the file in the home directory, or in the root of a cluster's home volume.
@@ -53,9 +53,9 @@ func IsIntact(content []byte) bool {
 }
 
 // ReadFile returns the bytes of a directory's record, or nil if it has none.
-func ReadFile(v uncached.Volume, dir string) ([]byte, error) {
+func ReadFile(v vfs.Volume, dir string) ([]byte, error) {
 	content, err := v.ReadFile(filepath.Join(dir, Name), limits.ConfigFileBytes)
-	if uncached.IsAbsent(err) {
+	if vfs.IsAbsent(err) {
 		return nil, nil
 	}
 	if err != nil {
@@ -65,7 +65,7 @@ func ReadFile(v uncached.Volume, dir string) ([]byte, error) {
 }
 
 // Read returns nil if the directory has no record.
-func Read(v uncached.Volume, dir string) (Record, error) {
+func Read(v vfs.Volume, dir string) (Record, error) {
 	content, err := ReadFile(v, dir)
 	if content == nil {
 		return nil, err

@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"testing"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 )
 
 func TestFormat1(t *testing.T) {
 	t.Parallel()
-	volume := uncached.Volume{FS: vfs.OS, Local: true}
+	volume := vfs.Volume{FS: vfs.OS, Local: true}
 	r, err := Read(volume, "testdata")
 	if err != nil || r["log.retention.ms"] != "-1" || r[BucketKey] != "s3://backups/shop" {
 		t.Fatalf("%v, %v", r, err)

@@ -15,7 +15,6 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 )
 
@@ -71,12 +70,12 @@ func fileName(scope string, id int32) string { return fmt.Sprintf("%s.%d", scope
 
 // Dir is the directory of one volume's marks. Several brokers may use it at once.
 type Dir struct {
-	volume uncached.Volume
+	volume vfs.Volume
 	path   string
 }
 
 // At returns the directory in a home directory. It is created with the first mark.
-func At(volume uncached.Volume, home string) *Dir { return &Dir{volume, filepath.Join(home, Name)} }
+func At(volume vfs.Volume, home string) *Dir { return &Dir{volume, filepath.Join(home, Name)} }
 
 // Read returns the present marks. It ignores other files.
 func (d *Dir) Read() (Marks, error) {

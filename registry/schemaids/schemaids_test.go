@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 )
@@ -18,14 +17,14 @@ func read(t *testing.T, d *Dir) Marks {
 
 func TestFormat1(t *testing.T) {
 	want := Marks{Scope(""): 7, Scope(".staging"): 2147483647, All: 10002, Mirror: 1200000000}
-	if got := read(t, At(uncached.At(vfs.OS, "testdata"), "testdata")); !maps.Equal(got, want) {
+	if got := read(t, At(vfs.VolumeAt(vfs.OS, "testdata"), "testdata")); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
 func TestReplacedLeaderCannotLowerAMark(t *testing.T) {
 	home := t.TempDir()
-	d := At(uncached.At(vfs.OS, home), home)
+	d := At(vfs.VolumeAt(vfs.OS, home), home)
 	replaced := read(t, d)
 	testutil.Must(t, d.Raise(replaced, Marks{All: 1}))
 	leader := read(t, d)

@@ -9,7 +9,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord/shardlog"
 	"kaas/internal/base/logscan"
-	"kaas/internal/base/uncached"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -33,7 +32,7 @@ func MarkLog(ids *schemaids.Dir, log *logstore.Partition) error {
 
 // MarkFiles raises the marks for the ids in the log directories, also in a topic that was set aside.
 // Other brokers may change the files meanwhile.
-func MarkFiles(ids *schemaids.Dir, volume uncached.Volume, logDirs []string) error {
+func MarkFiles(ids *schemaids.Dir, volume vfs.Volume, logDirs []string) error {
 	found, name := schemaids.Marks{}, layout.PartitionDir(state.Topic, 0)
 	var errs []error
 	for _, logDir := range logDirs {
@@ -53,7 +52,7 @@ func isPartition(name string) bool {
 	return ok
 }
 
-func addPartition(to schemaids.Marks, volume uncached.Volume, dir string) error {
+func addPartition(to schemaids.Marks, volume vfs.Volume, dir string) error {
 	entries, err := volume.List(dir)
 	errs := []error{err}
 	for _, e := range entries {
@@ -61,7 +60,7 @@ func addPartition(to schemaids.Marks, volume uncached.Volume, dir string) error 
 		if strings.TrimSuffix(suffix, layout.SwapSuffix) != layout.LogSuffix {
 			continue
 		}
-		if err := addSegment(to, volume.FS, filepath.Join(dir, e.Name), base); !uncached.IsAbsent(err) {
+		if err := addSegment(to, volume.FS, filepath.Join(dir, e.Name), base); !vfs.IsAbsent(err) {
 			errs = append(errs, err)
 		}
 	}

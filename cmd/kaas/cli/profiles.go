@@ -14,8 +14,8 @@ import (
 	"strings"
 
 	"kaas/auth/clientconfig"
-	"kaas/internal/base/atomicfile"
 	"kaas/internal/text"
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 
@@ -82,7 +82,7 @@ func (all *profiles) write() error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(atomicfile.OS, f, path, append(data, '\n'), atomicfile.Options{})
+	return vfs.ReplaceFile(vfs.OSRenamer, f, path, append(data, '\n'), vfs.ReplaceOptions{})
 }
 
 func (all *profiles) find(name string) (*profile, error) {

@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/atomicfile"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
@@ -144,8 +143,8 @@ func (k *keepingFS) copyFile(from, to string) error {
 	if err := k.FS.RemoveAll(temporary); err != nil {
 		return err
 	}
-	options := atomicfile.Options{SyncDir: filepath.Dir(to)}
-	return atomicfile.Replace(k.FS, temporary, to, options, func() error {
+	options := vfs.ReplaceOptions{SyncDir: filepath.Dir(to)}
+	return vfs.Replace(k.FS, temporary, to, options, func() error {
 		err := vfs.CopyRange(k.FS, temporary, f, 0, size, func(int) error { return nil })
 		if err != nil {
 			return err

@@ -15,7 +15,6 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/codec/batch"
-	"kaas/internal/base/uncached"
 	"kaas/internal/objstore"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
@@ -53,7 +52,7 @@ func newTiered(t *testing.T) *tiered {
 	x.want, x.end = readCommitted(t, x.dir)
 	m, _, err := checkpoint.ReadMeta(vfs.OS, x.dir)
 	testutil.Must(t, err)
-	place := bucket.Place{Volume: uncached.At(vfs.OS, x.dir), Dir: filepath.Join(x.dir, layout.BucketName), ClusterID: m.ClusterID}
+	place := bucket.Place{Volume: vfs.VolumeAt(vfs.OS, x.dir), Dir: filepath.Join(x.dir, layout.BucketName), ClusterID: m.ClusterID}
 	x.writer, err = bucket.Claim(t.Context(), x.store, place, bucket.Options{Window: time.Hour})
 	testutil.Must(t, err)
 	plan, err := recovery.ReadPlan(vfs.OS, x.path(""), recovery.Known{})

@@ -14,7 +14,6 @@ import (
 
 	"kaas/archive/backup"
 	"kaas/codec/batch"
-	"kaas/internal/base/atomicfile"
 	"kaas/internal/base/logscan"
 	"kaas/internal/objstore"
 	"kaas/internal/vfs"
@@ -431,8 +430,8 @@ func replaceFile(fsys vfs.FS, name string, write func(vfs.File) error, prepare f
 	if err != nil {
 		return err
 	}
-	options := atomicfile.Options{SyncDir: filepath.Dir(name)}
-	return atomicfile.Replace(fsys, temporary, name, options, func() error {
+	options := vfs.ReplaceOptions{SyncDir: filepath.Dir(name)}
+	return vfs.Replace(fsys, temporary, name, options, func() error {
 		err := write(f)
 		if err == nil {
 			err = f.Datasync()

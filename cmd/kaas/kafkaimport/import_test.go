@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -174,7 +173,7 @@ func TestACLsRecordTheAuthorizer(t *testing.T) {
 	dir := kafkaDir(t, acl(2, "User:a", "*", 3))
 	_, err := Run(Options{Dirs: []string{dir}})
 	must(t, err)
-	record, err := settingsfile.Read(uncached.At(vfs.OS, dir), dir)
+	record, err := settingsfile.Read(vfs.VolumeAt(vfs.OS, dir), dir)
 	must(t, err)
 	if record["authorizer.class.name"] != config.StandardAuthorizer {
 		t.Errorf("the import has recorded %v", record)

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 )
 
@@ -191,7 +190,7 @@ func (v *volume) directReads() (detail string, err error) {
 	if v.fs.Link(name, writerName) != nil { // the check of hard links reports it
 		writerName = name
 	}
-	reader, err := uncached.Volume{FS: v.fs}.OpenBlock(name)
+	reader, err := vfs.Volume{FS: v.fs}.OpenBlock(name)
 	if err != nil {
 		return "", fmt.Errorf("%w; the fence is read with O_DIRECT", err)
 	}

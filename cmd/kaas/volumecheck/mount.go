@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/mountcheck"
 	"kaas/internal/vfs"
 )
@@ -46,7 +45,7 @@ func (v *volume) identify() (string, error) {
 	}
 	v.network = vfs.NetworkType(v.path)
 	v.mount = findMount(vfs.MountInfo(v.path)) // mountOptions warns of an unknown one
-	v.tested = uncached.Tested(v.path)
+	v.tested = vfs.UncachedIsTested(v.path)
 	place := "local"
 	if v.network != "" {
 		place = "a network volume"

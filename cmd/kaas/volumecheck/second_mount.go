@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/cluster/sharedvolume"
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 	"kaas/obs"
 )
@@ -18,7 +17,7 @@ const fenceCheckName = "fence"
 // proveFence runs the proof of joining brokers between the two mounts.
 func (v *volume) proveFence(ctx context.Context) (string, error) {
 	scratch := filepath.Base(v.name())
-	secondFiles := uncached.At(v.fs, v.second)
+	secondFiles := vfs.VolumeAt(v.fs, v.second)
 	shared, err := secondFiles.Exists(filepath.Join(v.second, scratch))
 	if err != nil {
 		return "", err
@@ -40,7 +39,7 @@ func (v *volume) proveFence(ctx context.Context) (string, error) {
 			"prove nothing; mount it a second time (NFS: with nosharecache)", v.path, v.second)}
 	}
 	logger := obs.Discard()
-	first := sharedvolume.NewProofMount(uncached.At(v.fs, v.path), v.path, logger)
+	first := sharedvolume.NewProofMount(vfs.VolumeAt(v.fs, v.path), v.path, logger)
 	second := sharedvolume.NewProofMount(secondFiles, v.second, logger)
 	err = sharedvolume.ProveFence(ctx, scratch,
 		sharedvolume.ProofSide{Name: v.path, Do: first.Do}, sharedvolume.ProofSide{Name: v.second, Do: second.Do})

@@ -46,7 +46,7 @@ type Report struct {
 	speed       speed
 	shared      bool // speed may have been measured beside a broker
 	interrupted bool
-	tested      bool // uncached.Tested
+	tested      bool // vfs.UncachedIsTested
 }
 
 // volume is the state that the checks share.
@@ -54,7 +54,7 @@ type volume struct {
 	fs      vfs.FS
 	path    string
 	network string // vfs.NetworkType
-	tested  bool   // uncached.Tested
+	tested  bool   // vfs.UncachedIsTested
 	second  string // Options.SecondMount
 	mount   mount
 	scratch atomic.Pointer[string] // the temporary directory, once it exists

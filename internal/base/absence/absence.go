@@ -19,7 +19,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/base/uncached"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -32,7 +31,7 @@ const (
 
 // Notes are the notes of one volume.
 type Notes struct {
-	Volume uncached.Volume
+	Volume vfs.Volume
 	Dir    string // the path of layout.BucketName
 }
 
@@ -44,7 +43,7 @@ func At(fsys vfs.FS, home string) Notes {
 	if parent := filepath.Dir(home); filepath.Base(parent) == IncarnationsName {
 		home = filepath.Dir(parent)
 	}
-	return Notes{Volume: uncached.At(fsys, home), Dir: filepath.Join(home, layout.BucketName)}
+	return Notes{Volume: vfs.VolumeAt(fsys, home), Dir: filepath.Join(home, layout.BucketName)}
 }
 
 // Log is a partition of a topic id.

@@ -47,7 +47,7 @@ var rules = []rule{
 		from: stateMachines,
 		to: union(
 			trees("os", "net", "syscall", "golang.org/x/sys"),
-			dirs("internal/vfs", "internal/base/uncached", "internal/base/readback"),
+			dirs("internal/vfs", "internal/vfs", "internal/vfs"),
 			module.without(stateMachines, bottom, dirs("meta", "logstore/index")),
 		),
 		refuses: [2]string{"kaas/coord/group", "os"},

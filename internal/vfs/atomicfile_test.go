@@ -1,4 +1,4 @@
-package atomicfile
+package vfs
 
 import (
 	"errors"
@@ -29,18 +29,18 @@ func TestStepsOfAReplacement(t *testing.T) {
 	t.Parallel()
 	failure := errors.New("injected")
 	for _, c := range []struct {
-		options     Options
+		options     ReplaceOptions
 		fails, want string
 	}{
-		{Options{}, "", "write, rename t f"},
-		{Options{"d", RemoveOnFailure}, "", "write, rename t f, sync d"},
-		{Options{"d", RemoveOnFailure}, "write", "write, remove t"},
-		{Options{"d", RemoveOnFailure}, "rename t f", "write, rename t f, remove t"},
-		{Options{"d", RemoveOnFailure}, "sync d", "write, rename t f, sync d"},
-		{Options{"d", RemoveIfIncomplete}, "write", "write, remove t"},
-		{Options{"d", RemoveIfIncomplete}, "rename t f", "write, rename t f"},
-		{Options{"d", Keep}, "write", "write"},
-		{Options{"d", Keep}, "rename t f", "write, rename t f"},
+		{ReplaceOptions{}, "", "write, rename t f"},
+		{ReplaceOptions{"d", RemoveOnFailure}, "", "write, rename t f, sync d"},
+		{ReplaceOptions{"d", RemoveOnFailure}, "write", "write, remove t"},
+		{ReplaceOptions{"d", RemoveOnFailure}, "rename t f", "write, rename t f, remove t"},
+		{ReplaceOptions{"d", RemoveOnFailure}, "sync d", "write, rename t f, sync d"},
+		{ReplaceOptions{"d", RemoveIfIncomplete}, "write", "write, remove t"},
+		{ReplaceOptions{"d", RemoveIfIncomplete}, "rename t f", "write, rename t f"},
+		{ReplaceOptions{"d", KeepTemporary}, "write", "write"},
+		{ReplaceOptions{"d", KeepTemporary}, "rename t f", "write, rename t f"},
 	} {
 		r := &recorder{failures: map[string]error{c.fails: failure}}
 		err := Replace(r, "t", "f", c.options, r.write)
@@ -57,7 +57,7 @@ func TestFailedCleanupIsReportedUnlessTheFileIsMissing(t *testing.T) {
 	t.Parallel()
 	for cause, reported := range map[error]bool{fs.ErrPermission: true, fs.ErrNotExist: false} {
 		r := &recorder{failures: map[string]error{"write": fs.ErrClosed, "remove t": cause}}
-		err := Replace(r, "t", "f", Options{}, r.write)
+		err := Replace(r, "t", "f", ReplaceOptions{}, r.write)
 		if !errors.Is(err, fs.ErrClosed) || errors.Is(err, cause) != reported {
 			t.Errorf("the removal fails with %q, and the error is %q", cause, err)
 		}
@@ -73,7 +73,7 @@ func TestWriteReplacesAFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := Write(OS, temporary, name, []byte(want), Options{SyncDir: dir}); err != nil {
+		if err := ReplaceFile(OSRenamer, temporary, name, []byte(want), ReplaceOptions{SyncDir: dir}); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := os.ReadFile(name); err != nil || string(got) != want {

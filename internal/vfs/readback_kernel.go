@@ -1,4 +1,4 @@
-package readback
+package vfs
 
 import (
 	"os"
@@ -6,14 +6,12 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"kaas/internal/vfs"
 )
 
 // MayBeCached is false if no page of a file is in the page cache, as after a reboot. Reads of the
 // file then show what the disk holds, until a write fails.
-func MayBeCached(fsys vfs.FS, name string) bool {
-	f, err := fsys.OpenFile(name, vfs.ReadOnly)
+func MayBeCached(fsys FS, name string) bool {
+	f, err := fsys.OpenFile(name, ReadOnly)
 	if err != nil {
 		return true
 	}
@@ -21,7 +19,7 @@ func MayBeCached(fsys vfs.FS, name string) bool {
 	return mayBeCached(f)
 }
 
-func mayBeCached(f vfs.File) bool {
+func mayBeCached(f File) bool {
 	size, err := f.Size()
 	if err != nil || size == 0 {
 		return err != nil
@@ -40,7 +38,7 @@ func mayBeCached(f vfs.File) bool {
 }
 
 // evict is for file systems without O_DIRECT. It reports whether reads now show what is stored.
-func evict(f vfs.File) bool {
+func evict(f File) bool {
 	var st unix.Statfs_t
 	if unix.Fstatfs(f.FD(), &st) == nil && st.Type == unix.TMPFS_MAGIC {
 		return true // its pages are its storage
@@ -67,7 +65,7 @@ type fiemap struct {
 
 // isUnwritten reports whether a byte is in an unwritten extent. File systems that have those
 // support the ioctl.
-func isUnwritten(f vfs.File, position int64) bool {
+func isUnwritten(f File, position int64) bool {
 	query := fiemap{start: uint64(position), length: 1, room: 1}
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(f.FD()), ioctlFiemap,
 		uintptr(unsafe.Pointer(&query)))

@@ -1,7 +1,4 @@
-// Package uncached reads and creates small files that other machines write too. The client of a
-// network volume caches contents, sizes and the absence of names, often for 30 s. These functions
-// ask the server instead.
-package uncached
+package vfs
 
 import (
 	"crypto/rand"
@@ -12,26 +9,28 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
-
-	"kaas/internal/vfs"
 )
 
+// MERGED uncached reads and creates small files that other machines write too. The client of a
+// network volume caches contents, sizes and the absence of names, often for 30 s. These functions
+// ask the server instead.
+
 // BlockBytes is the unit of a direct read or write.
-const BlockBytes = vfs.DirectAlignment
+const BlockBytes = DirectAlignment
 
 // Volume is a mounted file system.
 type Volume struct {
 	// FS is vfs.OS, or a wrapper around it that injects faults.
-	FS vfs.FS
+	FS FS
 	// Local says that the page cache is coherent, because no other machine mounts the file system.
 	Local bool
 }
 
-// At returns the volume that holds dir. A file system of unknown type is not taken for local.
-func At(fsys vfs.FS, dir string) Volume {
+// VolumeAt returns the volume that holds dir. A file system of unknown type is not taken for local.
+func VolumeAt(fsys FS, dir string) Volume {
 	var st unix.Statfs_t
 	inMemory := unix.Statfs(dir, &st) == nil && st.Type == unix.TMPFS_MAGIC
-	return Volume{FS: fsys, Local: (inMemory || vfs.Local(dir)) && !vfs.OnNetwork(fsys, dir)}
+	return Volume{FS: fsys, Local: (inMemory || Local(dir)) && !OnNetwork(fsys, dir)}
 }
 
 // Revalidate makes the next lookup of name ask the server whether it exists and how large it is.
@@ -65,9 +64,9 @@ func (v Volume) Retry(name string, use func() error) error {
 func IsAbsent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESTALE) }
 
 // Open opens a file for reads and writes of aligned blocks, which other machines see at once.
-func (v Volume) Open(name string, flag vfs.Flag) (f vfs.File, err error) {
+func (v Volume) Open(name string, flag Flag) (f File, err error) {
 	if !v.Local {
-		flag |= vfs.Direct
+		flag |= Direct
 	}
 	err = v.Retry(name, func() (err error) {
 		f, err = v.FS.OpenFile(name, flag)
@@ -77,7 +76,7 @@ func (v Volume) Open(name string, flag vfs.Flag) (f vfs.File, err error) {
 }
 
 // ReadBlocks reads into an aligned buffer until it is full or the file ends. It does not allocate.
-func ReadBlocks(f vfs.File, buffer []byte, position int64) (n int, err error) {
+func ReadBlocks(f File, buffer []byte, position int64) (n int, err error) {
 	for n < len(buffer) && n%BlockBytes == 0 { // a direct read cannot continue inside a block
 		read, err := unix.Pread(f.FD(), buffer[n:], position+int64(n))
 		if err == unix.EINTR {
@@ -94,12 +93,12 @@ func ReadBlocks(f vfs.File, buffer []byte, position int64) (n int, err error) {
 // ReadFile returns the present content of a file that may have been replaced.
 func (v Volume) ReadFile(name string, maxBytes int) ([]byte, error) {
 	v.Revalidate(name)
-	f, err := v.Open(name, vfs.ReadOnly)
+	f, err := v.Open(name, ReadOnly)
 	if err != nil {
 		return nil, err
 	}
 	var content []byte
-	for buffer, n := vfs.AlignedBytes(16*BlockBytes), -1; err == nil && (n < 0 || n == len(buffer)); {
+	for buffer, n := AlignedBytes(16*BlockBytes), -1; err == nil && (n < 0 || n == len(buffer)); {
 		n, err = ReadBlocks(f, buffer, int64(len(content)))
 		if content = append(content, buffer[:n]...); len(content) > maxBytes {
 			err = fmt.Errorf("larger than %d bytes", maxBytes)
@@ -113,7 +112,7 @@ func (v Volume) ReadFile(name string, maxBytes int) ([]byte, error) {
 
 // List returns the present entries of a directory, or none if it does not exist. Later lookups of
 // these entries may still need Revalidate.
-func (v Volume) List(dir string) (entries []vfs.Entry, err error) {
+func (v Volume) List(dir string) (entries []Entry, err error) {
 	err = v.Retry(dir, func() (err error) {
 		entries, err = v.FS.List(dir)
 		return err
@@ -157,7 +156,7 @@ func (v Volume) Remove(name string) error {
 }
 
 // WriteSynced writes content at the start of a file and syncs it.
-func (v Volume) WriteSynced(name string, flag vfs.Flag, content []byte) error {
+func (v Volume) WriteSynced(name string, flag Flag, content []byte) error {
 	f, err := v.FS.OpenFile(name, flag)
 	if err != nil {
 		return err
@@ -175,9 +174,9 @@ func (v Volume) PutIfAbsent(name string, content []byte, mode fs.FileMode) error
 		return err
 	}
 	temporary := name + "." + rand.Text() + ".tmp"
-	var f vfs.File
+	var f File
 	err := v.Change(temporary, func() (err error) {
-		f, err = v.FS.OpenFile(temporary, vfs.Create|vfs.Exclusive)
+		f, err = v.FS.OpenFile(temporary, Create|Exclusive)
 		return err
 	})
 	if err != nil {

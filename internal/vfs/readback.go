@@ -1,4 +1,17 @@
-// Package readback checks that a disk holds what the page cache shows, and replaces a file of which
+package vfs
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"golang.org/x/sys/unix"
+
+	"kaas/internal/crc32c"
+)
+
+// MERGED readback checks that a disk holds what the page cache shows, and replaces a file of which
 // that is not true.
 //
 // After a failed write-back, Linux keeps the pages readable and marks them clean. Writing the same
@@ -11,19 +24,6 @@
 // So code that goes on with a file after a failure, or after another process, reads it back with
 // O_DIRECT. It compares with a checksum of the intended bytes, because the cache may lose them at
 // any time and then agrees with the disk. A new file has none of that history.
-package readback
-
-import (
-	"bytes"
-	"errors"
-	"fmt"
-	"io"
-
-	"golang.org/x/sys/unix"
-
-	"kaas/internal/crc32c"
-	"kaas/internal/vfs"
-)
 
 const (
 	chunkBytes = 1 << 20
@@ -31,10 +31,10 @@ const (
 	smallestBlockBytes = 512
 )
 
-// ErrDiffers says that the disk lacks bytes of a file, or cannot be shown to have them.
-var ErrDiffers = errors.New("the disk does not return what was written")
+// ErrDiskDiffers says that the disk lacks bytes of a file, or cannot be shown to have them.
+var ErrDiskDiffers = errors.New("the disk does not return what was written")
 
-var errCached = fmt.Errorf("%w: the volume refuses O_DIRECT and keeps the pages cached", ErrDiffers)
+var errCached = fmt.Errorf("%w: the volume refuses O_DIRECT and keeps the pages cached", ErrDiskDiffers)
 
 // Expected describes bytes that a file should hold. The zero value expects nothing.
 type Expected struct{ runs []run }
@@ -44,8 +44,8 @@ type run struct {
 	sum      uint32
 }
 
-// Bytes expects b at a position.
-func Bytes(position int64, b []byte) Expected {
+// ExpectBytes expects b at a position.
+func ExpectBytes(position int64, b []byte) Expected {
 	var e Expected
 	e.Add(position, b)
 	return e
@@ -64,14 +64,14 @@ func (e *Expected) Add(position int64, b []byte) {
 	last.sum = crc32c.Update(last.sum, b)
 }
 
-// Check reads the expected bytes past the page cache, and returns ErrDiffers if they are not there.
+// CheckOnDisk reads the expected bytes past the page cache, and returns ErrDiskDiffers if they are not there.
 // It does not replace a sync, since a disk also answers from its volatile cache.
-func Check(fsys vfs.FS, name string, want Expected) error {
+func CheckOnDisk(fsys FS, name string, want Expected) error {
 	if len(want.runs) == 0 {
 		return nil
 	}
 	err := check(fsys, name, direct, want)
-	if vfs.Refused(err) {
+	if Refused(err) {
 		err = check(fsys, name, afterEviction, want)
 	}
 	return err
@@ -86,10 +86,10 @@ const (
 	throughCache
 )
 
-func check(fsys vfs.FS, name string, how method, want Expected) error {
-	flag := vfs.ReadOnly
+func check(fsys FS, name string, how method, want Expected) error {
+	flag := ReadOnly
 	if how == direct {
-		flag |= vfs.Direct
+		flag |= Direct
 	}
 	f, err := fsys.OpenFile(name, flag)
 	if err != nil {
@@ -107,9 +107,9 @@ func check(fsys vfs.FS, name string, how method, want Expected) error {
 	return nil
 }
 
-func (r run) compare(f vfs.File) error {
-	first := r.from - r.from%vfs.DirectAlignment
-	buffer := vfs.AlignedBytes(int(min(r.to-first, chunkBytes)))
+func (r run) compare(f File) error {
+	first := r.from - r.from%DirectAlignment
+	buffer := AlignedBytes(int(min(r.to-first, chunkBytes)))
 	buffer = buffer[:cap(buffer)]
 	var sum uint32
 	var chunk []byte
@@ -121,28 +121,28 @@ func (r run) compare(f vfs.File) error {
 		sum = crc32c.Update(sum, chunk[max(r.from-at, 0):])
 	}
 	if sum != r.sum {
-		return ErrDiffers
+		return ErrDiskDiffers
 	}
 	// An unwritten block reads as zeros. If just that is expected of the last one, the comparison
 	// has proved nothing, and the next append to it would be lost.
 	lastBlock := chunk[(len(chunk)-1)/smallestBlockBytes*smallestBlockBytes:]
 	if len(bytes.TrimLeft(lastBlock, "\x00")) == 0 && isUnwritten(f, r.to-1) {
-		return fmt.Errorf("%w: the last block is in an unwritten extent", ErrDiffers)
+		return fmt.Errorf("%w: the last block is in an unwritten extent", ErrDiskDiffers)
 	}
 	return nil
 }
 
 // readAtLeast reads the whole blocks that hold the first count bytes at a position.
-func readAtLeast(f vfs.File, buffer []byte, at int64, count int) error {
-	blocks := (count + vfs.DirectAlignment - 1) / vfs.DirectAlignment
-	n, err := f.ReadAt(buffer[:blocks*vfs.DirectAlignment], at)
+func readAtLeast(f File, buffer []byte, at int64, count int) error {
+	blocks := (count + DirectAlignment - 1) / DirectAlignment
+	n, err := f.ReadAt(buffer[:blocks*DirectAlignment], at)
 	switch {
 	case n >= count: // the file may end inside the last block
 		return nil
-	case errors.Is(err, io.EOF), n > 0 && vfs.Refused(err): // a read after that end is not aligned
-		return fmt.Errorf("%w: the file ends at byte %d or before", ErrDiffers, at+int64(n))
+	case errors.Is(err, io.EOF), n > 0 && Refused(err): // a read after that end is not aligned
+		return fmt.Errorf("%w: the file ends at byte %d or before", ErrDiskDiffers, at+int64(n))
 	case errors.Is(err, unix.EIO): // a failed write can leave a sector unreadable
-		return fmt.Errorf("%w: %w", ErrDiffers, err)
+		return fmt.Errorf("%w: %w", ErrDiskDiffers, err)
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package uncached
+package vfs
 
 import (
 	"os"

@@ -1,21 +1,19 @@
-package uncached
+package vfs
 
 import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-
-	"kaas/internal/vfs"
 )
 
-// Tested reports whether dir is on a type of file system on which kaas's tests show that an open
+// UncachedIsTested reports whether dir is on a type of file system on which kaas's tests show that an open
 // descriptor sees each write of another mount at once. O_DIRECT bypasses only the kernel's cache,
 // and the client of any other type may have one of its own.
-func Tested(dir string) bool {
-	if At(vfs.OS, dir).Local || vfs.NetworkType(dir) == "NFS" {
+func UncachedIsTested(dir string) bool {
+	if VolumeAt(OS, dir).Local || NetworkType(dir) == "NFS" {
 		return true
 	}
-	kind := vfs.FindMount(vfs.MountInfo(dir)).Kind
+	kind := FindMount(MountInfo(dir)).Kind
 	return kind == "fuse.sshfs" || kind == "fuse.ceph-fuse"
 }
 
@@ -24,8 +22,8 @@ func Tested(dir string) bool {
 type BlockReader struct {
 	volume Volume
 	name   string
-	flag   vfs.Flag
-	file   vfs.File // nil: closed
+	flag   Flag
+	file   File // nil: closed
 	block  []byte
 }
 
@@ -35,8 +33,8 @@ type BlockReader struct {
 // its buffered writes, but it fails only the descriptors that can write. The others read on.
 func (v Volume) OpenBlock(name string) (*BlockReader, error) {
 	v.Revalidate(name)
-	r := &BlockReader{volume: v, name: name, flag: vfs.ReadOnly, block: vfs.AlignedBytes(BlockBytes)}
-	if vfs.OnCephFS(filepath.Dir(name)) {
+	r := &BlockReader{volume: v, name: name, flag: ReadOnly, block: AlignedBytes(BlockBytes)}
+	if OnCephFS(filepath.Dir(name)) {
 		r.flag = 0
 	}
 	var err error
@@ -114,7 +112,7 @@ func (v Volume) OverwriteBlock(name string, block []byte) error {
 
 // TextBlock returns an aligned block that has the text and then newlines.
 func TextBlock(text string) []byte {
-	block := vfs.AlignedBytes(BlockBytes)
+	block := AlignedBytes(BlockBytes)
 	for i := copy(block, text); i < len(block); i++ {
 		block[i] = '\n'
 	}

@@ -1,4 +1,4 @@
-package readback
+package vfs
 
 import (
 	"errors"
@@ -7,27 +7,24 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
-
-	"kaas/internal/base/atomicfile"
-	"kaas/internal/vfs"
 )
 
-// Ensure is Check for a synced file that nobody writes. If the disk differs, it durably replaces
+// EnsureOnDisk is Check for a synced file that nobody writes. If the disk differs, it durably replaces
 // the file with a copy of what the page cache shows. Open descriptors and maps keep the old file.
 // A crash may leave name.tmp.
-func Ensure(fsys vfs.FS, logger *slog.Logger, name string, want Expected) error {
-	difference := Check(fsys, name, want)
-	if !errors.Is(difference, ErrDiffers) {
+func EnsureOnDisk(fsys FS, logger *slog.Logger, name string, want Expected) error {
+	difference := CheckOnDisk(fsys, name, want)
+	if !errors.Is(difference, ErrDiskDiffers) {
 		return difference
 	}
 	temporary := name + ".tmp"
-	options := atomicfile.Options{SyncDir: filepath.Dir(name)}
-	err := atomicfile.Replace(fsys, temporary, name, options, func() error {
+	options := ReplaceOptions{SyncDir: filepath.Dir(name)}
+	err := Replace(fsys, temporary, name, options, func() error {
 		if err := copyFile(fsys, name, temporary); err != nil {
 			return err
 		}
 		// The old file's pages may have left the cache before they were copied.
-		err := Check(fsys, temporary, want)
+		err := CheckOnDisk(fsys, temporary, want)
 		if errors.Is(err, errCached) {
 			return check(fsys, temporary, throughCache, want) // no write of this file has failed
 		}
@@ -40,8 +37,8 @@ func Ensure(fsys vfs.FS, logger *slog.Logger, name string, want Expected) error 
 	return nil
 }
 
-func copyFile(fsys vfs.FS, from, to string) error {
-	source, err := fsys.OpenFile(from, vfs.ReadOnly)
+func copyFile(fsys FS, from, to string) error {
+	source, err := fsys.OpenFile(from, ReadOnly)
 	if err != nil {
 		return err
 	}
@@ -55,7 +52,7 @@ func copyFile(fsys vfs.FS, from, to string) error {
 	if err == nil && usable < st.Size {
 		return fmt.Errorf("%w: make room for %d bytes", unix.ENOSPC, st.Size)
 	}
-	target, err := fsys.OpenFile(to, vfs.Create|vfs.Truncate)
+	target, err := fsys.OpenFile(to, Create|Truncate)
 	if err != nil {
 		return err
 	}
@@ -63,5 +60,5 @@ func copyFile(fsys vfs.FS, from, to string) error {
 	if err := target.Close(); err != nil {
 		return err
 	}
-	return vfs.CopyRange(fsys, to, source, 0, st.Size, func(int) error { return nil })
+	return CopyRange(fsys, to, source, 0, st.Size, func(int) error { return nil })
 }

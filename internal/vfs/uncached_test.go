@@ -1,4 +1,4 @@
-package uncached
+package vfs
 
 import (
 	"os"
@@ -7,12 +7,11 @@ import (
 	"testing"
 
 	"kaas/internal/testkit/testutil"
-	"kaas/internal/vfs"
 )
 
 func TestChangesOfAnotherMountAreSeen(t *testing.T) {
 	a, b := testutil.TwoMounts(t)
-	writer, reader := At(vfs.OS, a), At(vfs.OS, b)
+	writer, reader := VolumeAt(OS, a), VolumeAt(OS, b)
 	expect := func(want string) {
 		t.Helper()
 		if got, err := reader.ReadFile(filepath.Join(b, "file"), 1<<20); string(got) != want || (want == "") != IsAbsent(err) {
@@ -26,7 +25,7 @@ func TestChangesOfAnotherMountAreSeen(t *testing.T) {
 	expect("first")
 	for _, size := range []int{BlockBytes, 16 * BlockBytes, 100_001, 1} {
 		content := strings.Repeat("x", size)
-		testutil.Must(t, vfs.WriteFileAtomic(vfs.OS, filepath.Join(a, "file"), a, []byte(content)))
+		testutil.Must(t, WriteFileAtomic(OS, filepath.Join(a, "file"), a, []byte(content)))
 		expect(content)
 	}
 	testutil.Must(t, os.Remove(filepath.Join(a, "file")))
@@ -38,7 +37,7 @@ func TestChangesOfAnotherMountAreSeen(t *testing.T) {
 
 func TestAbsentAncestorIsRevalidated(t *testing.T) {
 	a, b := testutil.TwoMounts(t)
-	reader, name := At(vfs.OS, b), filepath.Join(b, "x/y/z")
+	reader, name := VolumeAt(OS, b), filepath.Join(b, "x/y/z")
 	for _, want := range []bool{false, true} {
 		if exists, err := reader.Exists(name); exists != want || err != nil {
 			t.Fatalf("got %v (%v), want %v", exists, err, want)

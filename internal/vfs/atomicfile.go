@@ -1,0 +1,91 @@
+package vfs
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+)
+
+// MERGED atomicfile replaces a file by writing a temporary file and renaming it. Readers see the
+// old or the new content. So does a restart after a crash if the temporary file was synced; that
+// file may then be left over.
+//
+// It does not import vfs, because the client commands also use it on macOS and Windows.
+
+// Renamer is the part of vfs.FS that a replacement needs.
+type Renamer interface {
+	Rename(from, to string) error
+	Remove(name string) error
+	SyncDir(dir string) error
+}
+
+// ReplaceCleanup says after which failures the temporary file is removed.
+type ReplaceCleanup int
+
+const (
+	// RemoveOnFailure removes it if the write or the rename fails.
+	RemoveOnFailure ReplaceCleanup = iota
+	// RemoveIfIncomplete removes it only if the write fails, because a full disk needs the space.
+	RemoveIfIncomplete
+	// KeepTemporary leaves it for the next replacement to overwrite.
+	KeepTemporary
+)
+
+// ReplaceOptions are the steps in which replacements differ.
+type ReplaceOptions struct {
+	// SyncDir is the directory to sync after the rename. Without it, a crash may undo the rename.
+	SyncDir string
+	Cleanup ReplaceCleanup
+}
+
+// Replace calls write, which must leave temporary complete and closed, and renames that to name.
+// The file's mode and its sync are up to write.
+func Replace(fsys Renamer, temporary, name string, o ReplaceOptions, write func() error) error {
+	if err := write(); err != nil {
+		if o.Cleanup == KeepTemporary {
+			return err
+		}
+		return errors.Join(err, remove(fsys, temporary))
+	}
+	if err := fsys.Rename(temporary, name); err != nil {
+		if o.Cleanup != RemoveOnFailure {
+			return err
+		}
+		return errors.Join(err, remove(fsys, temporary))
+	}
+	if o.SyncDir == "" {
+		return nil
+	}
+	return fsys.SyncDir(o.SyncDir)
+}
+
+func remove(fsys Renamer, name string) error {
+	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// ReplaceFile is Replace for an empty file of package os, which it fills, syncs and closes.
+func ReplaceFile(fsys Renamer, temporary *os.File, name string, content []byte, o ReplaceOptions) error {
+	return Replace(fsys, temporary.Name(), name, o, func() error {
+		_, err := temporary.Write(content)
+		return errors.Join(err, temporary.Sync(), temporary.Close())
+	})
+}
+
+// OSRenamer is the operating system's file system, for callers that do not use vfs.
+var OSRenamer Renamer = osRenamer{}
+
+type osRenamer struct{}
+
+func (osRenamer) Rename(from, to string) error { return os.Rename(from, to) }
+func (osRenamer) Remove(name string) error     { return os.Remove(name) }
+
+func (osRenamer) SyncDir(name string) error {
+	dir, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
