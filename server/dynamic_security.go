@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"kaas/auth/sasl"
-	"kaas/internal/k8s/configsecret"
 	"kaas/internal/limits"
+	"kaas/kube/cache"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -23,7 +23,7 @@ const passwordPollInterval = 10 * time.Second
 // admin.BrokerSecurity.
 type dynamicSecurity struct {
 	server *Server
-	secret configsecret.Secret
+	secret cache.ConfigSecret
 	// changed wakes follow. It has room for one signal.
 	changed chan struct{}
 
@@ -38,7 +38,7 @@ type dynamicSecurity struct {
 
 func newDynamicSecurity(s *Server) *dynamicSecurity {
 	return &dynamicSecurity{server: s, changed: make(chan struct{}, 1),
-		secret: configsecret.Secret{Store: cmp.Or(s.adminResources, s.resources), Name: s.config.PasswordSecretName()}}
+		secret: cache.ConfigSecret{Store: cmp.Or(s.adminResources, s.resources), Name: s.config.PasswordSecretName()}}
 }
 
 // start fails if a password is missing. Falling back to the static value could let in a user whom

@@ -5,23 +5,23 @@ import (
 	"log/slog"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/reconcilers"
+	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/config"
 )
 
 // ReconcilerHooks connect the reconcilers to a broker in the same process.
-type ReconcilerHooks = reconcilers.Hooks
+type ReconcilerHooks = kube.Hooks
 
 // Reconcilers stop like the other parts of a server. Set the options before Start.
 type Reconcilers struct {
-	reconcilers.Set
+	kube.Reconcilers
 	*stopStack
 }
 
 // NewReconcilers returns reconcilers that are not running yet.
 func NewReconcilers(store meta.ResourceStore, cfg *config.Broker, logger *slog.Logger, hooks ReconcilerHooks) *Reconcilers {
-	r := &Reconcilers{reconcilers.Set{Store: store, Config: cfg, Logger: logger, Hooks: hooks}, &stopStack{}}
+	r := &Reconcilers{kube.Reconcilers{Store: store, Config: cfg, Logger: logger, Hooks: hooks}, &stopStack{}}
 	r.Started = func(kind meta.Kind, stop func()) {
 		r.onStop("the "+string(kind)+" reconciler", bounded(limits.StopStepTimeout, func() error { stop(); return nil }))
 	}

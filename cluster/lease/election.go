@@ -8,7 +8,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"kaas/internal/k8s/election"
+	"kaas/kube/client"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -25,12 +25,12 @@ func ControllerLeaseName(cfg *config.Broker) string { return cfg.KubernetesClust
 //
 // A standby does not poll. It tries to acquire the Lease only when the watch shows it to be vacant.
 func (l *Lease) Lead(ctx context.Context, term func(context.Context)) error {
-	leases, err := election.NewLeases(l.client)
+	leases, err := client.NewLeases(l.client)
 	if err != nil {
 		return err
 	}
 	cfg, warnings := l.options.Config, obs.Limited{Every: time.Minute}
-	candidate := &election.Candidate{
+	candidate := &client.Candidate{
 		Leases: leases, Identity: strconv.Itoa(int(cfg.NodeID)), Healthy: l.canFailOver,
 		Lease: metav1.ObjectMeta{
 			Namespace: l.client.Namespace, Name: ControllerLeaseName(cfg),
@@ -44,8 +44,8 @@ func (l *Lease) Lead(ctx context.Context, term func(context.Context)) error {
 			expired := func(lease *coordinationv1.Lease) bool {
 				return lease == nil || lease.Spec.RenewTime == nil || lease.Spec.RenewTime.Time.Equal(expiredRenewal)
 			}
-			led, err := candidate.Lead(ctx, expired, func(t *election.Term) { term(t.Context()) })
-			if ctx.Err() == nil && err != nil && !election.LostRace(err) {
+			led, err := candidate.Lead(ctx, expired, func(t *client.Term) { term(t.Context()) })
+			if ctx.Err() == nil && err != nil && !client.LostRace(err) {
 				warnings.Warn(l.options.Logger, "cannot acquire or keep the controller's Lease", "lease", candidate.Name(), "error", err)
 			}
 			if ctx.Err() != nil && led {

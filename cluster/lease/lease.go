@@ -28,7 +28,6 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/clock"
-	"kaas/internal/k8s/election"
 	"kaas/internal/limits"
 	"kaas/internal/lineage"
 	"kaas/kube/client"
@@ -280,8 +279,8 @@ func (l *Lease) apply(ctx context.Context, lease *unstructured.Unstructured, ann
 }
 
 // leaseAPI leaves an error to the renewals and the watch, which log it.
-func leaseAPI(client *client.Client) func() (*rest.RESTClient, error) {
-	return sync.OnceValues(func() (*rest.RESTClient, error) { return election.NewLeaseAPI(client) })
+func leaseAPI(cl *client.Client) func() (*rest.RESTClient, error) {
+	return sync.OnceValues(func() (*rest.RESTClient, error) { return client.NewLeaseAPI(cl) })
 }
 
 func (l *Lease) onLeases(request *rest.Request) *rest.Request {

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"kaas/internal/clock"
-	"kaas/internal/k8s/election"
+	"kaas/kube/client"
 	"kaas/meta/config"
 )
 
@@ -35,7 +35,7 @@ func leaseName(cfg *config.Broker) string { return cfg.KubernetesCluster() + "-o
 
 // elector competes for the operator's Lease.
 type elector struct {
-	leases   election.Leases
+	leases   client.Leases
 	lease    metav1.ObjectMeta
 	identity string
 	logger   *slog.Logger
@@ -51,18 +51,18 @@ type termWork func(ctx context.Context, fence func(http.RoundTripper) http.Round
 // run calls work for each term of leadership, until ctx ends. It does not log failed attempts: the
 // prerequisite check reports the cause once.
 func (e *elector) run(ctx context.Context, work termWork) {
-	candidate := &election.Candidate{
+	candidate := &client.Candidate{
 		Leases: e.leases, Lease: e.lease, Identity: e.identity, Duration: operatorLeaseDuration,
 		Window: operatorWriteWindow, Interval: operatorRetry, Timeout: operatorWriteWindow,
 	}
 	logger, leader := e.logger.With("lease", candidate.Name()), ""
 	for ctx.Err() == nil {
-		led, err := candidate.Lead(ctx, e.expired, func(term *election.Term) {
+		led, err := candidate.Lead(ctx, e.expired, func(term *client.Term) {
 			leader, e.seen, e.seenAt = "", "", time.Time{}
 			logger.Info("leading")
 			work(term.Context(), fence(term.AwaitValid))
 		})
-		switch held, isHeld := errors.AsType[*election.HeldError](err); {
+		switch held, isHeld := errors.AsType[*client.HeldError](err); {
 		case led && ctx.Err() != nil:
 			if err := candidate.Release(ctx, operatorWriteWindow); err != nil {
 				logger.Warn("cannot release the Lease; a standby takes over when it expires", "error", err)

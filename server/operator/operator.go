@@ -16,7 +16,6 @@ import (
 
 	"kaas/cluster/lease"
 	"kaas/internal/clock"
-	"kaas/internal/k8s/election"
 	"kaas/internal/limits"
 	"kaas/internal/service/profiler"
 	"kaas/kube/apistore"
@@ -104,7 +103,7 @@ func (o *Operator) Run(ctx context.Context) error {
 }
 
 func (o *Operator) campaign(ctx context.Context) error {
-	leases, err := election.NewLeases(o.client)
+	leases, err := client.NewLeases(o.client)
 	if err != nil {
 		return err
 	}

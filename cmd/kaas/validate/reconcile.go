@@ -11,7 +11,6 @@ import (
 
 	"kaas/internal/limits"
 	"kaas/internal/service/kinds"
-	"kaas/internal/service/reconcilers"
 	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -34,7 +33,7 @@ func (c *checker) reconcile(ctx context.Context, resources []resource) error {
 			stop()
 		}
 	}()
-	all := reconcilers.Set{
+	all := kube.Reconcilers{
 		Store: store, Config: cfg, Logger: obs.Discard(), AllBrokers: true, UnknownBroker: len(c.configs) != 1,
 		Started: func(_ meta.Kind, stop func()) { stops = append(stops, stop) },
 	}

@@ -84,7 +84,7 @@ var rules = []rule{
 	},
 	{
 		why:      "reconcilers run in a standalone broker and in the operator, which has no logs",
-		from:     dirs("kube", "internal/service/reconcilers"),
+		from:     dirs("kube", "kube"),
 		to:       union(storage, dirs("internal/k8s")),
 		indirect: true,
 		refuses:  [2]string{"kaas/kube", "kaas/logstore"},

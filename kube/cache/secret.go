@@ -1,6 +1,4 @@
-// Package configsecret keeps the passwords of the dynamic broker configuration in one Secret. A
-// KafkaBrokerConfig refers to them by their keys in it.
-package configsecret
+package cache
 
 import (
 	"context"
@@ -12,14 +10,17 @@ import (
 	"kaas/meta"
 )
 
-// Secret is that Secret in a resource store. It need not exist.
-type Secret struct {
+// MERGED configsecret keeps the passwords of the dynamic broker configuration in one Secret. A
+// KafkaBrokerConfig refers to them by their keys in it.
+
+// ConfigSecret is that Secret in a resource store. It need not exist.
+type ConfigSecret struct {
 	Store meta.ResourceStore
 	Name  string
 }
 
 // Read returns all passwords by their keys.
-func (s Secret) Read(ctx context.Context) (map[string]string, error) {
+func (s ConfigSecret) Read(ctx context.Context) (map[string]string, error) {
 	secret, _, err := s.get(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the Secret %s: %w", s.Name, err)
@@ -36,7 +37,7 @@ func (s Secret) Read(ctx context.Context) (map[string]string, error) {
 }
 
 // Change adds and removes passwords, and leaves the others as they are.
-func (s Secret) Change(ctx context.Context, add map[string]string, remove []string) error {
+func (s ConfigSecret) Change(ctx context.Context, add map[string]string, remove []string) error {
 	for attempt := 0; ; attempt++ {
 		err := s.changeOnce(ctx, add, remove)
 		if err == nil {
@@ -48,7 +49,7 @@ func (s Secret) Change(ctx context.Context, add map[string]string, remove []stri
 	}
 }
 
-func (s Secret) changeOnce(ctx context.Context, add map[string]string, remove []string) error {
+func (s ConfigSecret) changeOnce(ctx context.Context, add map[string]string, remove []string) error {
 	secret, exists, err := s.get(ctx)
 	if err != nil {
 		return err
@@ -71,7 +72,7 @@ func (s Secret) changeOnce(ctx context.Context, add map[string]string, remove []
 	return err
 }
 
-func (s Secret) get(ctx context.Context) (secret *meta.Secret, exists bool, err error) {
+func (s ConfigSecret) get(ctx context.Context) (secret *meta.Secret, exists bool, err error) {
 	object, err := s.Store.Get(ctx, meta.KindSecret, s.Name)
 	if errors.Is(err, meta.ErrNotFound) {
 		return &meta.Secret{APIVersion: meta.SecretAPIVersion, Kind: meta.KindSecret, Type: "Opaque", Metadata: meta.ObjectMeta{Name: s.Name}}, false, nil

@@ -1,9 +1,4 @@
-// Package election holds a Kubernetes Lease for one leader: the operator or the controller.
-//
-// client-go's leader election is not used for two reasons. It links every API group, which doubles
-// the binary. And it cannot tell a leader when to stop writing: it counts only from the response to
-// a renewal, while a standby counts from the renewal itself.
-package election
+package client
 
 import (
 	"cmp"
@@ -17,6 +12,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 )
+
+// MERGED election holds a Kubernetes Lease for one leader: the operator or the controller.
+//
+// client-go's leader election is not used for two reasons. It links every API group, which doubles
+// the binary. And it cannot tell a leader when to stop writing: it counts only from the response to
+// a renewal, while a standby counts from the renewal itself.
 
 // HeldError says that another candidate holds the Lease, or has held it if Holder is empty.
 type HeldError struct{ Holder string }

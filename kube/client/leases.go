@@ -1,4 +1,4 @@
-package election
+package client
 
 import (
 	"context"
@@ -8,8 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/client-go/rest"
-
-	"kaas/kube/client"
 )
 
 // Leases are the Leases of one namespace. Errors are those of client-go.
@@ -20,14 +18,14 @@ type Leases interface {
 }
 
 // NewLeases returns the Leases in the client's namespace. It makes no request.
-func NewLeases(client *client.Client) (Leases, error) {
+func NewLeases(client *Client) (Leases, error) {
 	api, err := NewLeaseAPI(client)
 	return restLeases{api, client.Namespace}, err
 }
 
 // NewLeaseAPI returns a client of the API group of Leases. It asks for protobuf, because decoding
 // all renewals from JSON would be the largest part of an idle broker's work.
-func NewLeaseAPI(client *client.Client) (*rest.RESTClient, error) {
+func NewLeaseAPI(client *Client) (*rest.RESTClient, error) {
 	scheme := runtime.NewScheme()
 	metav1.AddToGroupVersion(scheme, metav1.Unversioned)
 	if err := coordinationv1.AddToScheme(scheme); err != nil {

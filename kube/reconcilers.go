@@ -1,6 +1,4 @@
-// Package reconcilers starts the reconcilers that validate resources and write their status. They need
-// neither a broker nor a log store, so the operator and kaas validate run the same ones as a broker.
-package reconcilers
+package kube
 
 import (
 	"context"
@@ -11,11 +9,13 @@ import (
 	"kaas/auth"
 	"kaas/auth/quota"
 	"kaas/internal/limits"
-	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/capacity"
 	"kaas/meta/config"
 )
+
+// MERGED reconcilers starts the reconcilers that validate resources and write their status. They need
+// neither a broker nor a log store, so the operator and kaas validate run the same ones as a broker.
 
 // Hooks connect the reconcilers to a broker in the same process. Each may be nil.
 type Hooks struct {
@@ -40,9 +40,9 @@ type Hooks struct {
 	NamedConfigsChanged func(meta.Kind, meta.NamedConfigs)
 }
 
-// Set is the reconcilers of all kinds. Only one set may run on a resource store. Once they run, they
+// Reconcilers is the reconcilers of all kinds. Only one set may run on a resource store. Once they run, they
 // keep the dynamic values of Config up to date.
-type Set struct {
+type Reconcilers struct {
 	Store  meta.ResourceStore
 	Config *config.Broker
 	Logger *slog.Logger
@@ -53,15 +53,15 @@ type Set struct {
 	// and an authorizer.
 	UnknownBroker bool
 	// Passwords, if set, keeps the users' keys outside the resource store.
-	Passwords kube.UserPasswords
+	Passwords UserPasswords
 	// Keys, if set, gets them otherwise.
-	Keys *kube.SecretKeys
+	Keys *SecretKeys
 	// Started is given the function that stops each reconciler. The owner calls them, also after an error.
 	Started func(kind meta.Kind, stop func())
 }
 
 // StartAll returns after the first pass over topics and configuration. Users are reconciled in the background.
-func (r *Set) StartAll(ctx context.Context) error {
+func (r *Reconcilers) StartAll(ctx context.Context) error {
 	if err := r.StartTopicsAndConfigs(ctx); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (r *Set) StartAll(ctx context.Context) error {
 }
 
 // StartTopicsAndConfigs returns after their first pass.
-func (r *Set) StartTopicsAndConfigs(ctx context.Context) error {
+func (r *Reconcilers) StartTopicsAndConfigs(ctx context.Context) error {
 	if err := r.startTopics(ctx); err != nil {
 		return err
 	}
@@ -86,8 +86,8 @@ func (r *Set) StartTopicsAndConfigs(ctx context.Context) error {
 	return r.startNamedConfigs(ctx, meta.KindClientMetrics, config.ClientMetricsKeys)
 }
 
-func (r *Set) startTopics(ctx context.Context) error {
-	reconciler, err := kube.StartReconciler(ctx, kube.ReconcilerOptions{
+func (r *Reconcilers) startTopics(ctx context.Context) error {
+	reconciler, err := StartReconciler(ctx, ReconcilerOptions{
 		Store: r.Store, Logger: r.Logger,
 		DefaultPartitions: func() int32 { return r.Config.NumPartitions },
 		MaxPartitions:     func() int32 { return limits.MaxPartitionsPerBroker },
@@ -112,8 +112,8 @@ func (r *Set) startTopics(ctx context.Context) error {
 	return nil
 }
 
-func (r *Set) startBrokerConfig(ctx context.Context) error {
-	reconciler, err := kube.StartBrokerConfig(ctx, kube.BrokerConfigOptions{
+func (r *Reconcilers) startBrokerConfig(ctx context.Context) error {
+	reconciler, err := StartBrokerConfig(ctx, BrokerConfigOptions{
 		Store: r.Store, Logger: r.Logger, NodeID: r.Config.NodeID, AllBrokers: r.AllBrokers,
 		Check: func(forBroker bool, values map[string]string) error {
 			layer := config.ForCluster
@@ -142,8 +142,8 @@ func (r *Set) startBrokerConfig(ctx context.Context) error {
 	return nil
 }
 
-func (r *Set) startNamedConfigs(ctx context.Context, kind meta.Kind, keys *config.NamedKeys) error {
-	reconciler, err := kube.StartConfigs(ctx, kube.ConfigOptions{
+func (r *Reconcilers) startNamedConfigs(ctx context.Context, kind meta.Kind, keys *config.NamedKeys) error {
+	reconciler, err := StartConfigs(ctx, ConfigOptions{
 		Kind: kind, Store: r.Store, Logger: r.Logger,
 		Check: func(_ string, values map[string]string) error { return keys.Check(r.Config, values) },
 		Apply: func(configs meta.NamedConfigs) {
@@ -160,9 +160,9 @@ func (r *Set) startNamedConfigs(ctx context.Context, kind meta.Kind, keys *confi
 }
 
 // StartUsers does not wait for a first pass, because checking passwords is slow by design.
-func (r *Set) StartUsers() {
+func (r *Reconcilers) StartUsers() {
 	var stored *auth.StoredHosts
-	reconciler := kube.StartUsers(kube.UserOptions{
+	reconciler := StartUsers(UserOptions{
 		Store: r.Store, Logger: r.Logger, Keys: r.Keys, Passwords: r.Passwords,
 		CheckEnforced: r.checkEnforced,
 		Check:         func(user *meta.KafkaUser) error { _, err := stored.Parse(user); return err },
@@ -173,7 +173,7 @@ func (r *Set) StartUsers() {
 	r.Started(meta.KindUser, reconciler.Close)
 }
 
-func (r *Set) checkEnforced(resource *meta.KafkaUser) error {
+func (r *Reconcilers) checkEnforced(resource *meta.KafkaUser) error {
 	if r.UnknownBroker || r.Config.EnforcesACLs() {
 		return nil
 	}
@@ -193,8 +193,8 @@ func checkHosts(resource *meta.KafkaUser) (malformed bool, problem error) {
 }
 
 // StartQuotas reconciles the KafkaQuota resources and passes what is in force to apply.
-func (r *Set) StartQuotas(ctx context.Context, apply func(meta.NamedConfigs)) error {
-	reconciler, err := kube.StartConfigs(ctx, kube.ConfigOptions{
+func (r *Reconcilers) StartQuotas(ctx context.Context, apply func(meta.NamedConfigs)) error {
+	reconciler, err := StartConfigs(ctx, ConfigOptions{
 		Kind: meta.KindQuota, Store: r.Store, Logger: r.Logger, Apply: apply,
 		Check: func(name string, values map[string]string) error {
 			_, _, err := quota.ParseConfig(name, values)
