@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/base/schematopic"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -17,8 +16,8 @@ func VetRemoval(cfg *config.Broker, policies Policies, topic *meta.KafkaTopic) e
 	switch {
 	case !ok:
 		return nil // it has no data
-	case schematopic.IsOwned(cfg, inForce.Name):
-		return fmt.Errorf("%w, which is on", schematopic.ErrOwned)
+	case meta.IsSchemasTopic(cfg, inForce.Name):
+		return fmt.Errorf("%w, which is on", meta.ErrSchemasTopic)
 	case !cfg.DeleteTopicEnable:
 		return errors.New("delete.topic.enable is false")
 	case topic.Unmanaged():

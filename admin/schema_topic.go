@@ -3,14 +3,14 @@ package admin
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/schematopic"
+	"kaas/meta"
 )
 
 // keepsSchemas reports whether a topic is that of the built-in schema registry.
 func (a *Admin) keepsSchemas(topic string) bool {
-	return schematopic.IsOwned(a.Config, topic)
+	return meta.IsSchemasTopic(a.Config, topic)
 }
 
 func refuseForSchemas(change string) *failure {
-	return fail(kerr.PolicyViolation, "%v, and cannot %s while that is on", schematopic.ErrOwned, change)
+	return fail(kerr.PolicyViolation, "%v, and cannot %s while that is on", meta.ErrSchemasTopic, change)
 }

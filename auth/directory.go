@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 
 	"kaas/auth/scram"
-	"kaas/internal/base/aclgap"
 	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/meta/watch"
@@ -61,7 +60,7 @@ type set struct {
 	// named holds a rule that allows everything for each resource pattern of any
 	// ACL; nil unless somebody needs to know what no ACL is about.
 	named *rules
-	gap   aclgap.Gap
+	gap   meta.ACLGap
 }
 
 // Directory knows all users: credentials, ACLs, quotas. It follows the KafkaUser
@@ -83,7 +82,7 @@ type Directory struct {
 	// stored is nil until the first list is in; it belongs to the same goroutine.
 	stored *StoredHosts
 	// gap is what the next publication says; it belongs to the same goroutine.
-	gap     aclgap.Gap
+	gap     meta.ACLGap
 	gapTask *watch.Task
 
 	connections connections
@@ -112,7 +111,7 @@ type DirectoryOptions struct {
 	// Keys, when given, supplies the keys of passwords that are not in the resources.
 	Keys DerivedKeys
 	// Gap, when given, says that the store lacks ACLs. What they might forbid is then denied.
-	Gap *aclgap.Signal
+	Gap *meta.ACLGapSignal
 }
 
 // observation is a version of a resource. Its generation counts edits of spec only, so

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/aclgap"
 	"kaas/meta"
 )
 
@@ -34,5 +33,5 @@ func (d *Directory) caughtUp(ctx context.Context) bool {
 
 // mayLackDenial reports whether a manifest that is not loaded could restrict the principal.
 func (s *set) mayLackDenial(principal string) bool {
-	return s.gap != aclgap.None && (s.gap == aclgap.Unknown || s.accounts[principal] == nil)
+	return s.gap != meta.ACLGapNone && (s.gap == meta.ACLGapUnknown || s.accounts[principal] == nil)
 }

@@ -3,7 +3,7 @@ package auth
 import (
 	"slices"
 
-	"kaas/internal/base/aclgap"
+	"kaas/meta"
 )
 
 // StandardAuthorizer decides as Kafka's class of that name
@@ -47,7 +47,7 @@ func (a *StandardAuthorizer) Authorize(principal, host string, op Operation, res
 		return false
 	case found.allow&bit != 0:
 		return true
-	case !a.allowEveryone, current.gap != aclgap.None:
+	case !a.allowEveryone, current.gap != meta.ACLGapNone:
 		return false
 	}
 	var about masks

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/base/schematopic"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/meta"
@@ -78,8 +77,8 @@ func (t *autoCreator) shape(name string) (partitions int32, overrides map[string
 		overrides["cleanup.policy"], overrides["retention.ms"], overrides["retention.bytes"] = "delete", "-1", "-1"
 		return t.Config.ShareCoordinatorStateTopicNumPartitions, overrides
 	}
-	if schematopic.IsOwned(t.Config, name) {
-		return 1, schematopic.Config()
+	if meta.IsSchemasTopic(t.Config, name) {
+		return 1, meta.SchemasTopicConfig()
 	}
 	return -1, nil
 }

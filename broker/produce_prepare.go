@@ -9,9 +9,9 @@ import (
 	"kaas/broker/served"
 	"kaas/codec"
 	"kaas/codec/batch"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/budget"
 	"kaas/internal/bufpool"
+	"kaas/meta"
 	"kaas/netio/skim"
 )
 
@@ -128,9 +128,9 @@ func (o *produceOperation) preparePartition(p *producePartition) {
 	case o.acks < -1 || o.acks > 1:
 		p.fail(kerr.InvalidRequiredAcks)
 		return
-	case p.state.Reserved && p.state.TopicName == schematopic.Name:
+	case p.state.Reserved && p.state.TopicName == meta.SchemasTopic:
 		p.fail(kerr.InvalidTopicException)
-		p.message = schematopic.ErrOwned.Error() + "; change schemas through its REST API"
+		p.message = meta.ErrSchemasTopic.Error() + "; change schemas through its REST API"
 		return
 	case p.state.Reserved && string(o.request.ClientID) != adminClientID:
 		p.fail(kerr.InvalidTopicException)

@@ -2,8 +2,8 @@ package broker
 
 import (
 	"kaas/broker/served"
-	"kaas/internal/base/schematopic"
 	"kaas/logstore"
+	"kaas/meta"
 )
 
 // SchemaOwner writes the topic of the schema registry. Like a coordinator, it is told on the
@@ -16,7 +16,7 @@ type SchemaOwner interface {
 
 // schemaOwnerOf returns nil for any other partition.
 func (b *Broker) schemaOwnerOf(p *served.Partition) SchemaOwner {
-	if p.TopicName != schematopic.Name || p.Index != 0 {
+	if p.TopicName != meta.SchemasTopic || p.Index != 0 {
 		return nil
 	}
 	return b.schemaOwner

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -237,7 +236,7 @@ func (c *Console) listProblems() (found resourceProblems) {
 		// The parser's message may quote a password.
 		found.rows = append(found.rows, problem{"File", path, "Unreadable", "The broker's log has the cause.", ""})
 	}
-	for _, kind := range kinds.All() {
+	for _, kind := range meta.AllKinds() {
 		objects, _, err := c.Resources.List(ctx, kind)
 		if err != nil {
 			found.err = cmp.Or(found.err, fmt.Errorf("%s: %w", kind, err))
@@ -247,7 +246,7 @@ func (c *Console) listProblems() (found resourceProblems) {
 			if t, ok := object.(*meta.KafkaTopic); ok {
 				topic = t.ClaimedName()
 			}
-			if ready := kinds.Ready(object); ready == nil {
+			if ready := meta.ReadyCondition(object); ready == nil {
 				found.rows = append(found.rows, problem{string(kind), object.Meta().Name, "Pending", "It has not been reconciled yet.", topic})
 			} else if ready.Status != "True" {
 				found.rows = append(found.rows, problem{string(kind), object.Meta().Name, ready.Reason, ready.Message, topic})

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -110,10 +109,10 @@ func (r *configResources[T]) write(ctx context.Context, statuses map[string]meta
 
 func (r *configResources[T]) writeOne(ctx context.Context, c T, status meta.ConfigStatus) {
 	metadata, has := c.Meta(), c.ConfigStatus()
-	status.Conditions = kinds.StampConditions(time.Now(), metadata.Generation, has.Conditions, status.Conditions)
+	status.Conditions = meta.StampConditions(time.Now(), metadata.Generation, has.Conditions, status.Conditions)
 	status.ObservedGeneration = metadata.Generation
 	if maps.Equal(status.Config, has.Config) && status.ObservedGeneration == has.ObservedGeneration &&
-		slices.EqualFunc(status.Conditions, has.Conditions, kinds.SameCondition) {
+		slices.EqualFunc(status.Conditions, has.Conditions, meta.SameCondition) {
 		return
 	}
 	next := c.Clone().(T)
@@ -122,7 +121,7 @@ func (r *configResources[T]) writeOne(ctx context.Context, c T, status meta.Conf
 	kind := string(c.ResourceKind())
 	switch {
 	case err == nil:
-		kinds.LogReady(r.logger, kind+" "+metadata.Name, has.Conditions, status.Conditions)
+		meta.LogReady(r.logger, kind+" "+metadata.Name, has.Conditions, status.Conditions)
 		r.note(meta.Event{Type: meta.Modified, Object: stored})
 	case errors.Is(err, meta.ErrNotFound), errors.Is(err, meta.ErrConflict):
 		// Most likely the deletion, or a newer state, is on its way through the watch;

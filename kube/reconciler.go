@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/meta/watch"
 )
@@ -364,11 +363,11 @@ func (r *Reconciler) report(name string, topic *meta.KafkaTopic, before, after *
 	if before.TopicID.IsZero() && !after.TopicID.IsZero() {
 		r.logger.Info("topic created", "topic", name, "topicId", after.TopicID.String(), "partitions", after.PartitionCount, "resource", topic.Metadata.Name)
 	}
-	kinds.LogReady(r.logger, string(meta.KindTopic)+" "+topic.Metadata.Name, before.Conditions, after.Conditions)
+	meta.LogReady(r.logger, string(meta.KindTopic)+" "+topic.Metadata.Name, before.Conditions, after.Conditions)
 }
 
-// stamp says which edit a status speaks of, see kinds.StampConditions.
+// stamp says which edit a status speaks of, see meta.StampConditions.
 func (r *Reconciler) stamp(topic *meta.KafkaTopic, status *meta.KafkaTopicStatus) {
-	status.Conditions = kinds.StampConditions(r.options.Clock(), topic.Metadata.Generation, topic.Status.Conditions, status.Conditions)
+	status.Conditions = meta.StampConditions(r.options.Clock(), topic.Metadata.Generation, topic.Status.Conditions, status.Conditions)
 	status.ObservedGeneration = topic.Metadata.Generation
 }

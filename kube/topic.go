@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
@@ -275,5 +274,5 @@ func (r *Reconciler) hasData(topic *meta.KafkaTopic) bool {
 func sameStatus(a, b *meta.KafkaTopicStatus) bool {
 	return a.TopicID == b.TopicID && a.TopicName == b.TopicName && a.PartitionCount == b.PartitionCount &&
 		maps.Equal(a.Config, b.Config) && a.Storage.Equal(b.Storage) && a.ObservedGeneration == b.ObservedGeneration &&
-		slices.EqualFunc(a.Conditions, b.Conditions, kinds.SameCondition)
+		slices.EqualFunc(a.Conditions, b.Conditions, meta.SameCondition)
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/meta/watch"
 )
@@ -332,9 +331,9 @@ func (r *UserReconciler) checkSpec(user *meta.KafkaUser) *refusal {
 	}
 	if len(user.Spec.Unresolved) > 0 {
 		message := unresolvedMessage(user.Spec.Unresolved, false)
-		message, outside := strings.CutPrefix(message+", except its deny rules", kinds.ReasonOutsidePrefixes+": ")
+		message, outside := strings.CutPrefix(message+", except its deny rules", meta.ReasonOutsidePrefixes+": ")
 		if outside {
-			return &refusal{kinds.ReasonOutsidePrefixes, message}
+			return &refusal{meta.ReasonOutsidePrefixes, message}
 		}
 		return &refusal{reasonUnresolved, message}
 	}
@@ -422,10 +421,10 @@ func (r *UserReconciler) generate(ctx context.Context, user *meta.KafkaUser) (*m
 
 // write stores a status that changed.
 func (r *UserReconciler) write(ctx context.Context, user *meta.KafkaUser, status meta.KafkaUserStatus) {
-	status.Conditions = kinds.StampConditions(r.options.Clock(), user.Metadata.Generation, user.Status.Conditions, status.Conditions)
+	status.Conditions = meta.StampConditions(r.options.Clock(), user.Metadata.Generation, user.Status.Conditions, status.Conditions)
 	status.ObservedGeneration = user.Metadata.Generation
 	if status.Secret == user.Status.Secret && status.ObservedGeneration == user.Status.ObservedGeneration &&
-		sameJSON(status.PasswordCheck, user.Status.PasswordCheck) && slices.EqualFunc(status.Conditions, user.Status.Conditions, kinds.SameCondition) {
+		sameJSON(status.PasswordCheck, user.Status.PasswordCheck) && slices.EqualFunc(status.Conditions, user.Status.Conditions, meta.SameCondition) {
 		return
 	}
 	next := user.Clone().(*meta.KafkaUser)

@@ -4,14 +4,13 @@ import (
 	"slices"
 
 	"kaas/auth"
-	"kaas/internal/base/aclgap"
 	"kaas/kube/filestore"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
 
 // manifestMemory tells the file store how many manifests it may load, and which come first.
-func (s *Server) manifestMemory(gap *aclgap.Signal) *filestore.Memory {
+func (s *Server) manifestMemory(gap *meta.ACLGapSignal) *filestore.Memory {
 	return &filestore.Memory{
 		Share: s.memory.Resources, DefaultPartitions: s.config.NumPartitions,
 		Priority: s.manifestPriority, Gap: gap,

@@ -12,7 +12,6 @@ import (
 	"kaas/auth"
 	"kaas/cluster/sharedvolume"
 	"kaas/cluster/trash"
-	"kaas/internal/base/aclgap"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/kube/cache"
@@ -28,7 +27,7 @@ type standaloneMode struct {
 	config *config.Broker
 	forced bool             // see Options.ForceStandalone
 	files  *filestore.Store // set by openResources
-	gap    aclgap.Signal
+	gap    meta.ACLGapSignal
 }
 
 func (m *standaloneMode) logDirs() (dirs []string, inMemory bool) { return m.config.LogDirs, false }

@@ -9,13 +9,13 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/base/schematopic"
 	"kaas/internal/loopback"
+	"kaas/meta"
 	"kaas/meta/config"
 )
 
 const (
-	schemaListenersKey = schematopic.ListenersKey
+	schemaListenersKey = meta.RegistryListenersKey
 	// schemaRegistryPort is the port of Confluent's registry, which clients expect.
 	schemaRegistryPort = "8081"
 )
@@ -29,13 +29,13 @@ func EnableSchemaRegistry(cfg *config.Broker) { enableSchemaRegistry(cfg, schema
 func EnableEmbeddedSchemaRegistry(cfg *config.Broker) { enableSchemaRegistry(cfg, "0") }
 
 func enableSchemaRegistry(cfg *config.Broker, port string) {
-	if len(schematopic.Listeners(cfg)) > 0 {
+	if len(meta.RegistryListeners(cfg)) > 0 {
 		return
 	}
 	first := slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool { return requiresLogin(cfg, l) })
 	model := cfg.Listeners[max(first, 0)]
 	address := schemaAddress{secure: model.Encrypts(), host: model.Host, port: port}
-	schematopic.SetListeners(cfg, []string{address.String()})
+	meta.SetRegistryListeners(cfg, []string{address.String()})
 }
 
 // schemaAddress is one entry of schema.registry.listeners.
@@ -45,7 +45,7 @@ type schemaAddress struct {
 }
 
 func schemaAddresses(cfg *config.Broker) []schemaAddress {
-	texts := schematopic.Listeners(cfg)
+	texts := meta.RegistryListeners(cfg)
 	addresses := make([]schemaAddress, len(texts))
 	for i, text := range texts {
 		scheme, rest, _ := strings.Cut(text, "://")
@@ -69,7 +69,7 @@ func (a schemaAddress) String() string {
 // reserveSchemaPorts replaces each port 0 in the configuration, from which clients learn the
 // address. The caller closes the reservations, also after an error.
 func reserveSchemaPorts(cfg *config.Broker) (reservations []io.Closer, err error) {
-	texts := schematopic.Listeners(cfg)
+	texts := meta.RegistryListeners(cfg)
 	for i, address := range schemaAddresses(cfg) {
 		if address.port != "0" {
 			continue
@@ -81,7 +81,7 @@ func reserveSchemaPorts(cfg *config.Broker) (reservations []io.Closer, err error
 		reservations = append(reservations, reservation)
 		address.port = strconv.Itoa(port)
 		texts[i] = address.String()
-		schematopic.SetListeners(cfg, texts)
+		meta.SetRegistryListeners(cfg, texts)
 	}
 	return reservations, nil
 }

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 
 	"kaas/internal/base/absence"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/vfs"
 	"kaas/logstore"
+	"kaas/meta"
 	"kaas/registry/schemaids"
 	"kaas/registry/schemalog"
 )
@@ -52,7 +52,7 @@ func (s *Server) dirsWithSchemas(volume vfs.Volume) (dirs []string, err error) {
 	}
 	exists := false
 	for _, t := range i.log.Current().Topics {
-		exists = exists || t.Name == schematopic.Name
+		exists = exists || t.Name == meta.SchemasTopic
 	}
 	if !exists {
 		return nil, nil

@@ -9,7 +9,6 @@ import (
 
 	"kaas/broker"
 	"kaas/internal/base/absence"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/restorenote"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -98,7 +97,7 @@ func (s *Server) createSchemaTopic(ctx context.Context) error {
 	if err := s.checkEarlierSchemaTopic(); err != nil {
 		return err
 	}
-	return s.broker.TopicCreator.EnsureTopic(ctx, schematopic.Name, 1, schematopic.Config())
+	return s.broker.TopicCreator.EnsureTopic(ctx, meta.SchemasTopic, 1, meta.SchemasTopicConfig())
 }
 
 func (s *Server) checkEmptySchemaTopic() error {
@@ -111,7 +110,7 @@ func (s *Server) checkEmptySchemaTopic() error {
 // checkEarlierSchemaTopic finds the data of a topic _schemas that is not served. The advice for other
 // topics ends with an explicit creation, which would not help here.
 func (s *Server) checkEarlierSchemaTopic() error {
-	if err := s.broker.CheckCreation(schematopic.Name, true); err != nil {
+	if err := s.broker.CheckCreation(meta.SchemasTopic, true); err != nil {
 		return errors.New(strings.TrimSuffix(err.Error(), ", or create the topic explicitly"))
 	}
 	return nil
@@ -120,7 +119,7 @@ func (s *Server) checkEarlierSchemaTopic() error {
 // checkMirroredSchemas is stricter than checkMirroredName. The source may turn its registry on
 // later, and a standby with a topic of its own would then never get a schema.
 func (s *Server) checkMirroredSchemas(name string) error {
-	if !schematopic.IsOwned(s.config, name) || !s.mirror.MayCopy(name) {
+	if !meta.IsSchemasTopic(s.config, name) || !s.mirror.MayCopy(name) {
 		return nil
 	}
 	return errors.New("mirror.topics selects _schemas, so the registry waits for the copy; see kaas mirror status. " +

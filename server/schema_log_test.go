@@ -14,13 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/cluster/trash"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/registry/state"
 )
 
-const schemaTopic = schematopic.Name
+const schemaTopic = meta.SchemasTopic
 
 // registers expects an id for a schema that is named like its subject.
 func (c *configured) registers(name string, id int) {

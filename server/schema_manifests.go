@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 
-	"kaas/internal/base/schematopic"
 	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/registry/manifests"
@@ -39,7 +38,7 @@ func (s *Server) appliesManifests() bool {
 		return false
 	}
 	image := s.images.Load()
-	switch image.Leadership(image.Topic(schematopic.Name), 0).State {
+	switch image.Leadership(image.Topic(meta.SchemasTopic), 0).State {
 	case meta.LedHere:
 		return true
 	case meta.LedElsewhere:

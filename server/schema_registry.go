@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"kaas/auth/tlsconfig"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/limits"
 	"kaas/internal/loopback"
+	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/registry"
 	"kaas/registry/rest"
@@ -34,7 +34,7 @@ type schemaSockets struct {
 	certificates *tlsconfig.Listener
 }
 
-func (s *Server) servesSchemas() bool { return len(schematopic.Listeners(s.config)) > 0 }
+func (s *Server) servesSchemas() bool { return len(meta.RegistryListeners(s.config)) > 0 }
 
 // checkSchemaRegistry comes before anything is touched, because a failure is a mistake in the
 // configuration.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"kaas/internal/base/schematopic"
 	"kaas/internal/testkit/testutil"
+	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -124,8 +124,8 @@ func TestSchemaFlagFollowsAListener(t *testing.T) {
 	} {
 		cfg := loadConfig(t, strings.Fields(settings)...)
 		EnableSchemaRegistry(cfg)
-		if !slices.Equal(schematopic.Listeners(cfg), []string{want}) {
-			t.Errorf("%s: the registry is at %v, want %s", settings, schematopic.Listeners(cfg), want)
+		if !slices.Equal(meta.RegistryListeners(cfg), []string{want}) {
+			t.Errorf("%s: the registry is at %v, want %s", settings, meta.RegistryListeners(cfg), want)
 		}
 	}
 }

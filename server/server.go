@@ -17,7 +17,6 @@ import (
 	"kaas/cluster/member"
 	"kaas/cluster/sharedvolume"
 	"kaas/codec"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/budget"
 	"kaas/internal/objstore"
 	"kaas/internal/vfs"
@@ -250,7 +249,7 @@ func (s *Server) LogReady(started time.Time) {
 		attributes = append(attributes, slog.String("http", s.http.addr.String()))
 	}
 	if s.servesSchemas() {
-		attributes = append(attributes, slog.Any("schemaRegistry", schematopic.Listeners(s.config)))
+		attributes = append(attributes, slog.Any("schemaRegistry", meta.RegistryListeners(s.config)))
 	}
 	if s.config.LoopbackByDefault {
 		s.logger.Info(fmt.Sprintf("only Kafka clients on this machine can connect; to serve the network, "+

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -36,7 +35,7 @@ func (t *Target) reportKept(saved, present meta.Object, survived bool) {
 
 // namelessSpec leaves out the name in Kafka, which may stand in the spec or in the metadata.
 func namelessSpec(object meta.Object) any {
-	parts := kinds.PartsOf(object.Clone())
+	parts := meta.PartsOf(object.Clone())
 	if parts.KafkaName != nil {
 		*parts.KafkaName = ""
 	}

@@ -16,7 +16,6 @@ import (
 	"kaas/archive/backup"
 	"kaas/cluster/lease"
 	"kaas/internal/parallel"
-	"kaas/internal/service/kinds"
 	"kaas/kube/apistore"
 	"kaas/kube/client"
 	"kaas/meta"
@@ -33,7 +32,7 @@ const (
 
 // creationOrder has the topics last, so that their defaults and ACLs are there before them.
 func creationOrder() []meta.Kind {
-	order := kinds.All()
+	order := meta.AllKinds()
 	slices.Reverse(order)
 	return order
 }
@@ -82,7 +81,7 @@ func (t *Target) withStore(ctx context.Context, use func(meta.ResourceStore, map
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	present, err := list(ctx, store, kinds.All()...)
+	present, err := list(ctx, store, meta.AllKinds()...)
 	if err != nil {
 		return err
 	}
@@ -96,7 +95,7 @@ func list(ctx context.Context, store meta.ResourceStore, wanted ...meta.Kind) (m
 	present := map[identity]meta.Object{}
 	for _, kind := range wanted {
 		objects, _, err := store.List(listing, kind)
-		if errors.Is(err, kinds.ErrNotInstalled) {
+		if errors.Is(err, meta.ErrNotInstalled) {
 			continue // withoutUninstalled tells the user, if the backup has such resources
 		}
 		if err != nil {
@@ -148,9 +147,9 @@ func (t *Target) Apply(ctx context.Context, m backup.Manifests) error {
 
 // withoutUninstalled leaves out the resources of the optional kinds that Kubernetes does not serve.
 func (t *Target) withoutUninstalled(ctx context.Context, store meta.ResourceStore, saved []meta.Object) []meta.Object {
-	for _, kind := range kinds.Where(func(k kinds.Kind) bool { return k.Need == kinds.Optional }) {
+	for _, kind := range meta.KindsWhere(func(k meta.KindInfo) bool { return k.Need == meta.Optional }) {
 		_, _, err := store.List(ctx, kind)
-		if !errors.Is(err, kinds.ErrNotInstalled) {
+		if !errors.Is(err, meta.ErrNotInstalled) {
 			continue
 		}
 		before := len(saved)

@@ -20,7 +20,6 @@ import (
 	"kaas/cluster/sharedvolume"
 	"kaas/cluster/trash"
 	"kaas/codec/batch"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/restorenote"
 	"kaas/internal/text"
 	"kaas/internal/vfs"
@@ -94,7 +93,7 @@ func (t target) checkRoom(sizeBytes int64) error {
 
 // noteRestoredSchemas has the schema registry skip the ids that it may have given out since the cut.
 func (t target) noteRestoredSchemas(c *choice, cut time.Time) error {
-	if c.name != schematopic.Name {
+	if c.name != meta.SchemasTopic {
 		return nil
 	}
 	note := restorenote.Note{RestoredMs: time.Now().UnixMilli(), CutMs: cut.UnixMilli()}

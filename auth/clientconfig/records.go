@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/base/isoduration"
+	"kaas/meta/config"
 )
 
 // Consumer is what the file says to a command that reads records.
@@ -84,7 +84,7 @@ func (c Config) Consumer() (Consumer, error) {
 		out.NeedsOffsets = true
 	default:
 		text, byDuration := strings.CutPrefix(reset, "by_duration:")
-		back, err := isoduration.Parse(text)
+		back, err := config.ParseISODuration(text)
 		if out.Back = &back; !byDuration || err != nil {
 			r.fail("auto.offset.reset", "earliest, latest, none, or a time such as by_duration:PT1H30M")
 		}

@@ -8,7 +8,6 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/coord/txn"
-	"kaas/internal/base/schematopic"
 	"kaas/meta"
 )
 
@@ -179,7 +178,7 @@ func (c *Coordinators) checkAddPartition(r *codec.Request, version int16, p Topi
 	if version < 4 && (meta.IsInternalTopicName(p.Topic) || !c.allowed(r, auth.OperationWrite, auth.ResourceTopic, p.Topic)) {
 		return kerr.TopicAuthorizationFailed.Code
 	}
-	if schematopic.IsOwned(c.config, p.Topic) { // its marker would be a write
+	if meta.IsSchemasTopic(c.config, p.Topic) { // its marker would be a write
 		return kerr.TopicAuthorizationFailed.Code
 	}
 	topic := c.topics.Topic(p.Topic)

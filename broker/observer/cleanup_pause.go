@@ -6,7 +6,6 @@ import (
 	"maps"
 	"time"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -80,7 +79,7 @@ func (o *Observer) whyDefaultsAreUnknown(ctx context.Context) string {
 // not in force.
 func lacksCleanupKey[V any](values map[string]V, inForce map[string]string) bool {
 	for key := range values {
-		if _, has := inForce[key]; !has && kinds.IsCleanupKey(key) {
+		if _, has := inForce[key]; !has && meta.IsCleanupKey(key) {
 			return true
 		}
 	}

@@ -27,7 +27,6 @@ import (
 
 	"kaas/broker/served"
 	"kaas/cluster/trash"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/budget"
 	"kaas/logstore"
 	"kaas/meta"
@@ -314,7 +313,7 @@ func (o *Observer) attach(log *logstore.Partition) *served.Partition {
 		p = &served.Partition{
 			Log: log, TopicName: log.Topic, TopicID: log.TopicID, Index: log.ID,
 			Serial:   o.serials.Add(1),
-			Reserved: meta.IsInternalTopicName(log.Topic) || schematopic.IsOwned(o.Config, log.Topic),
+			Reserved: meta.IsInternalTopicName(log.Topic) || meta.IsSchemasTopic(o.Config, log.Topic),
 		}
 		log.Context = p
 	}

@@ -3,7 +3,6 @@ package observer
 import (
 	"kaas/broker/served"
 	"kaas/codec/batch"
-	"kaas/internal/base/schematopic"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -46,11 +45,11 @@ func (o *Observer) logConfigOf(t *served.Topic) logstore.Config {
 		c.CleanupDelete, c.CleanupCompact = !t.CleanupPaused, false
 		c.RetentionMs, c.RetentionBytes = -1, -1
 	}
-	if schematopic.IsOwned(o.Config, t.Name) {
+	if meta.IsSchemasTopic(o.Config, t.Name) {
 		// Whatever is configured, no schema expires, an acknowledged one is durable, and the largest fits.
 		c.CleanupDelete, c.DeleteRemote = false, false
 		c.FlushMessages = 1
-		c.MaxMessageBytes = schematopic.BatchBytes
+		c.MaxMessageBytes = meta.SchemasBatchBytes
 	}
 	if t.CleanupPaused || t.Internal {
 		c.RemoteStorage, c.DeleteRemote = false, false

@@ -14,7 +14,6 @@ import (
 	"kaas/broker/served"
 	"kaas/cluster/assignment"
 	"kaas/coord/share"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/logstore"
@@ -168,8 +167,8 @@ func copyBatches(ctx context.Context, log *logstore.Partition, offset int64) (ba
 
 // deadLetterTopic checks a group's dead-letter topic, and creates it if the broker may.
 func (s *Server) deadLetterTopic(ctx context.Context, name string) (*served.Topic, error) {
-	if schematopic.IsOwned(s.Config, name) {
-		return nil, fmt.Errorf("%w; choose another errors.deadletterqueue.topic.name", schematopic.ErrOwned)
+	if meta.IsSchemasTopic(s.Config, name) {
+		return nil, fmt.Errorf("%w; choose another errors.deadletterqueue.topic.name", meta.ErrSchemasTopic)
 	}
 	listed := s.Images.Load().Topic(name) != nil
 	topic := s.Catalog.Topic(name)

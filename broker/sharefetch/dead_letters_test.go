@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"kaas/internal/base/schematopic"
+	"kaas/meta"
 	"kaas/meta/config"
 )
 
@@ -12,8 +12,8 @@ func TestSchemaTopicTakesNoDeadLetters(t *testing.T) {
 	t.Parallel()
 	var s Server
 	s.Config = config.DefaultBroker()
-	schematopic.SetListeners(s.Config, []string{"http://:8081"})
-	if _, err := s.deadLetterTopic(t.Context(), schematopic.Name); !errors.Is(err, schematopic.ErrOwned) {
+	meta.SetRegistryListeners(s.Config, []string{"http://:8081"})
+	if _, err := s.deadLetterTopic(t.Context(), meta.SchemasTopic); !errors.Is(err, meta.ErrSchemasTopic) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/base/schematopic"
 	"kaas/meta"
 )
 
@@ -24,7 +23,7 @@ const (
 func (m *Member) rank(p partition) rank {
 	forPartition, forTopic := m.Broker.Demand(p.topic, p.index)
 	switch {
-	case meta.IsInternalTopicName(p.name), m.ServesSchemas && p.name == schematopic.Name:
+	case meta.IsInternalTopicName(p.name), m.ServesSchemas && p.name == meta.SchemasTopic:
 		return ofCoordinator
 	case forPartition:
 		return partitionInDemand

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/schematopic"
+	"kaas/meta"
 )
 
 const (
@@ -26,7 +26,7 @@ func TestSchemaRegistryFollowsAListener(t *testing.T) {
 		{withACLs + "listeners: [" + outside + ", {name: in, port: 9092, authentication: plain}]", "http://:8081", ""},
 	} {
 		broker := loadBroker(t, c.values, "192.0.2.1")
-		address := strings.Join(schematopic.Listeners(broker), ",")
+		address := strings.Join(meta.RegistryListeners(broker), ",")
 		tlsListener := broker.ForListener("").Get("schema.registry.tls.listener.name")
 		if address != c.address || tlsListener != c.tlsListener {
 			t.Errorf("%s\ngives %q with the TLS of %q, want %q and %q", c.values, address, tlsListener, c.address, c.tlsListener)

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -197,7 +196,7 @@ func (c *kindCache) put(i *item) {
 		return
 	default:
 		if eventType = meta.Modified; i.badStatus {
-			kinds.ShareStatus(i.object, old) // without its status, a topic would look deleted
+			meta.ShareStatus(i.object, old) // without its status, a topic would look deleted
 		}
 	}
 	c.objects[metadata.Name] = i.object

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -57,8 +56,8 @@ func (l *itemList) DeepCopyObject() runtime.Object {
 
 // newObject returns an empty object, and its spec.unresolved if it has one.
 func newObject(kind meta.Kind) (meta.Object, *[]string) {
-	object := kinds.New(kind)
-	if unresolved := kinds.PartsOf(object).Unresolved; unresolved != nil {
+	object := meta.NewObject(kind)
+	if unresolved := meta.PartsOf(object).Unresolved; unresolved != nil {
 		return object, unresolved
 	}
 	return object, new([]string)

@@ -10,19 +10,18 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
 var errNoResponse = errors.New("the Kubernetes API server did not respond in time")
 
-// notInstalledError adds kinds.ErrNotInstalled to an error, and keeps its text.
+// notInstalledError adds meta.ErrNotInstalled to an error, and keeps its text.
 type notInstalledError struct{ error }
 
-func (e notInstalledError) Unwrap() []error { return []error{e.error, kinds.ErrNotInstalled} }
+func (e notInstalledError) Unwrap() []error { return []error{e.error, meta.ErrNotInstalled} }
 
 func markNotInstalled(kind meta.Kind, err error) error {
-	if kinds.Of(kind).Need == kinds.Optional {
+	if meta.InfoOf(kind).Need == meta.Optional {
 		return notInstalledError{err}
 	}
 	return err

@@ -9,7 +9,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"kaas/internal/service/kinds"
 	"kaas/kube/prefixes"
 	"kaas/meta"
 )
@@ -25,7 +24,7 @@ func plural(kind meta.Kind) string {
 	if kind == meta.KindSecret {
 		return "secrets"
 	}
-	return kinds.Of(kind).Plural
+	return meta.InfoOf(kind).Plural
 }
 
 // Resource returns the API resource of a kind.
@@ -79,7 +78,7 @@ type scope struct {
 
 // namespacesOf returns the namespaces to watch.
 func (s scope) namespacesOf(kind meta.Kind) []string {
-	if kinds.Of(kind).Scope != kinds.WatchedNamespaces {
+	if meta.InfoOf(kind).Scope != meta.WatchedNamespaces {
 		return []string{s.namespace}
 	}
 	if slices.Contains(s.others, "*") {
@@ -152,7 +151,7 @@ func (s scope) fallbackName(at location) string {
 
 // pinKafkaName makes the object's name in Kafka independent of metadata.name.
 func pinKafkaName(object meta.Object, name string) {
-	field := kinds.PartsOf(object).KafkaName
+	field := meta.PartsOf(object).KafkaName
 	if field == nil || *field != "" {
 		return
 	}

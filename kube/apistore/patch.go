@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -84,6 +83,6 @@ func difference(from, to map[string]any) map[string]any {
 func statusPatch(object meta.Object, resourceVersion string) ([]byte, error) {
 	return json.Marshal([]map[string]any{
 		{"op": "replace", "path": "/metadata/resourceVersion", "value": resourceVersion},
-		{"op": "add", "path": "/status", "value": kinds.PartsOf(object).Status},
+		{"op": "add", "path": "/status", "value": meta.PartsOf(object).Status},
 	})
 }

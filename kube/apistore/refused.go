@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/meta/watch"
 	"kaas/obs"
@@ -94,12 +93,12 @@ func (r *refusalReporter) apply(_ context.Context, events iter.Seq[meta.Event]) 
 }
 
 func (r *refusalReporter) note(object meta.Object) {
-	parts, generation := kinds.PartsOf(object), object.Meta().Generation
+	parts, generation := meta.PartsOf(object), object.Meta().Generation
 	ready := meta.Condition{
-		Type: meta.ConditionReady, Status: "False", Reason: kinds.ReasonOutsidePrefixes, Message: r.store.scope.rule.Check(object).Error(),
+		Type: meta.ConditionReady, Status: "False", Reason: meta.ReasonOutsidePrefixes, Message: r.store.scope.rule.Check(object).Error(),
 	}
-	conditions := kinds.StampConditions(time.Now(), generation, *parts.Conditions, []meta.Condition{ready})
-	if *parts.ObservedGeneration != generation || !slices.EqualFunc(conditions, *parts.Conditions, kinds.SameCondition) {
+	conditions := meta.StampConditions(time.Now(), generation, *parts.Conditions, []meta.Condition{ready})
+	if *parts.ObservedGeneration != generation || !slices.EqualFunc(conditions, *parts.Conditions, meta.SameCondition) {
 		*parts.Conditions, *parts.ObservedGeneration = conditions, generation
 		r.pending[object.Meta().Name] = object
 	}
@@ -116,7 +115,7 @@ func (r *refusalReporter) write(ctx context.Context) {
 		switch {
 		case result.Err == nil:
 			r.logger.Warn("a resource is refused and has no effect", "resource", string(objects[i].ResourceKind())+" "+name,
-				"reason", kinds.ReasonOutsidePrefixes, "message", kinds.Ready(objects[i]).Message)
+				"reason", meta.ReasonOutsidePrefixes, "message", meta.ReadyCondition(objects[i]).Message)
 		case errors.Is(result.Err, meta.ErrConflict), errors.Is(result.Err, meta.ErrNotFound):
 			// A newer version, or the deletion, is on its way through the watch.
 		default:

@@ -17,7 +17,6 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"kaas/internal/clock"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -70,7 +69,7 @@ func (s *source) run() {
 			backoff.Reset()
 		}
 		backoff.Max = kubernetesMaxBackoff
-		if errors.Is(err, kinds.ErrNotInstalled) {
+		if errors.Is(err, meta.ErrNotInstalled) {
 			backoff.Max = kubernetesNotInstalledRetry
 		}
 		clock.Sleep(ctx, wait.Jitter(backoff.Next(), 0.25))
@@ -91,20 +90,20 @@ func (s *source) ended(err error) {
 	}
 	s.failure = err.Error()
 	message := "cannot watch Kubernetes resources; retrying"
-	if errors.Is(err, kinds.ErrNotInstalled) {
+	if errors.Is(err, meta.ErrNotInstalled) {
 		message = "resources of one kind are ignored until its CRD and RBAC rules are installed; all others work"
 	}
 	s.store.logger.Warn(message, "resources", s.location().String(), "error", err)
 }
 
-// readError is always meta.ErrUnavailable, and also meta.ErrForbidden or kinds.ErrNotInstalled if its
+// readError is always meta.ErrUnavailable, and also meta.ErrForbidden or meta.ErrNotInstalled if its
 // cause is. It hides client-go's error, for which a reflector would retry a watch without telling the store.
 type readError struct{ cause error }
 
 func (e *readError) Error() string { return e.cause.Error() }
 
 func (e *readError) Is(target error) bool {
-	if target == meta.ErrForbidden || target == kinds.ErrNotInstalled {
+	if target == meta.ErrForbidden || target == meta.ErrNotInstalled {
 		return errors.Is(e.cause, target)
 	}
 	return target == meta.ErrUnavailable

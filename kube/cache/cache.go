@@ -12,7 +12,6 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/internal/vfs"
 	"kaas/kube/prefixes"
 	"kaas/meta"
@@ -151,7 +150,7 @@ func Open(o Options) (*Cache, error) {
 		return nil, err
 	}
 	c.requests = startRequester(o.Upstream, o.Logger, c.creationFailed)
-	for _, kind := range kinds.All() {
+	for _, kind := range meta.AllKinds() {
 		c.loops[kind] = c.newLoop(kind)
 		// Cached topics are served first. One that has disappeared then takes the ordinary way into the trash.
 		if kind != meta.KindTopic || !c.warm {
@@ -190,7 +189,7 @@ func (c *Cache) load() error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, kind := range kinds.All() {
+	for _, kind := range meta.AllKinds() {
 		c.views[kind] = newView()
 	}
 	for k, e := range c.file.entries {
@@ -200,7 +199,7 @@ func (c *Cache) load() error {
 			c.views[k.Kind].objects[k.Name] = e.object
 		}
 	}
-	for _, kind := range kinds.All() {
+	for _, kind := range meta.AllKinds() {
 		c.applyConfigs(kind)
 	}
 	c.options.DefaultsChanged()
@@ -309,7 +308,7 @@ func (c *Cache) listFailed(kind meta.Kind, err error) {
 	c.views[kind].listError = err
 	c.signalProgress()
 	c.mu.Unlock()
-	if errors.Is(err, kinds.ErrNotInstalled) {
+	if errors.Is(err, meta.ErrNotInstalled) {
 		return // the upstream store has said so
 	}
 	message := "cannot read resources from the API server; serving the cached ones and retrying"
@@ -375,7 +374,7 @@ func (c *Cache) Waiting() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	reason := ""
-	for _, kind := range kinds.All() {
+	for _, kind := range meta.AllKinds() {
 		switch v := c.views[kind]; {
 		case c.warm || v.settled():
 		case v.listError != nil:

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/crc32c"
-	"kaas/internal/service/kinds"
 	"kaas/internal/vfs"
 	"kaas/meta"
 )
@@ -84,7 +83,7 @@ func (r *record) text() *json.RawMessage {
 	switch {
 	case r.Kind == meta.KindQuota:
 		return &r.Quota
-	case kinds.Of(r.Kind).Need == kinds.Optional:
+	case meta.InfoOf(r.Kind).Need == meta.Optional:
 		return &r.Optional
 	}
 	return &r.Object
@@ -206,10 +205,10 @@ func (f *cacheFile) replay(payload []byte) error {
 }
 
 func decode(kind meta.Kind, text []byte) (meta.Object, error) {
-	if kinds.Of(kind).Name == "" {
+	if meta.InfoOf(kind).Name == "" {
 		return nil, errors.New("unknown kind")
 	}
-	object := kinds.New(kind)
+	object := meta.NewObject(kind)
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber() // a float64 would round large values of spec.config
 	return object, decoder.Decode(object)

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -164,7 +163,7 @@ func (c *Cache) publish(kind meta.Kind, changes []change) {
 // the broker has it.
 // +checklocks:c.mu
 func (c *Cache) applyConfigs(kind meta.Kind) {
-	if _, isConfig := kinds.New(kind).(configResource); !isConfig {
+	if _, isConfig := meta.NewObject(kind).(configResource); !isConfig {
 		return
 	}
 	objects := c.views[kind].sorted()

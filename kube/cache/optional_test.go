@@ -9,14 +9,13 @@ import (
 	"time"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/meta"
 )
 
 func newSchema(name string) *meta.KafkaSchema {
-	schema := kinds.New(meta.KindSchema).(*meta.KafkaSchema)
+	schema := meta.NewObject(meta.KindSchema).(*meta.KafkaSchema)
 	schema.Metadata.Name = name
 	schema.Spec.Schema = `"string"`
 	return schema
@@ -50,7 +49,7 @@ type withoutSchemas struct {
 
 func (u withoutSchemas) List(ctx context.Context, kind meta.Kind) ([]meta.Object, string, error) {
 	if kind == meta.KindSchema && !u.installed.Load() {
-		return nil, "", kinds.ErrNotInstalled
+		return nil, "", meta.ErrNotInstalled
 	}
 	return u.ResourceStore.List(ctx, kind)
 }

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -57,7 +56,7 @@ func (c *Cache) keepsDefaults(object meta.Object) bool {
 	values, err := now.ConfigValues() // after an error, the operator refuses the spec
 	if inForce, wentBack := c.defaultsBefore(now.Meta()); wentBack && err == nil {
 		keys := slices.AppendSeq(slices.Collect(maps.Keys(values)), maps.Keys(inForce))
-		keys = slices.DeleteFunc(keys, func(key string) bool { return !kinds.IsCleanupKey(key) })
+		keys = slices.DeleteFunc(keys, func(key string) bool { return !meta.IsCleanupKey(key) })
 		wanted = writeBack(now, now.Spec.Config, values, inForce, keys)
 	}
 	if wanted != nil {

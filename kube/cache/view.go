@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
@@ -29,7 +28,7 @@ type view struct {
 func newView() *view { return &view{objects: map[string]meta.Object{}, changed: make(chan struct{})} }
 
 // settled reports that a first start need not wait for this kind any longer.
-func (v *view) settled() bool { return v.listed || errors.Is(v.listError, kinds.ErrNotInstalled) }
+func (v *view) settled() bool { return v.listed || errors.Is(v.listError, meta.ErrNotInstalled) }
 
 // set stores an object, or removes it if it is nil, and tells the watchers.
 func (v *view) set(name string, object meta.Object) {
@@ -60,7 +59,7 @@ func (v *view) sorted() []meta.Object {
 // List implements meta.ResourceStore. Of topics it returns those that are to be served, one for each
 // Kafka name.
 func (c *Cache) List(ctx context.Context, kind meta.Kind) ([]meta.Object, string, error) {
-	if kinds.Of(kind).Name == "" {
+	if meta.InfoOf(kind).Name == "" {
 		return c.liveStore.List(ctx, kind)
 	}
 	c.mu.Lock()
@@ -75,7 +74,7 @@ func (c *Cache) List(ctx context.Context, kind meta.Kind) ([]meta.Object, string
 
 // Watch implements meta.ResourceStore.
 func (c *Cache) Watch(ctx context.Context, kind meta.Kind, revision string) (<-chan meta.Event, error) {
-	if kinds.Of(kind).Name == "" {
+	if meta.InfoOf(kind).Name == "" {
 		return c.liveStore.Watch(ctx, kind, revision)
 	}
 	var initial []meta.Event

@@ -11,7 +11,6 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -101,14 +100,14 @@ func Plural(kind meta.Kind) string {
 	if kind == KindCluster {
 		return "kafkaclusters"
 	}
-	return kinds.Of(kind).Plural
+	return meta.InfoOf(kind).Plural
 }
 
 func goType(kind meta.Kind) reflect.Type {
 	if kind == KindCluster {
 		return reflect.TypeFor[KafkaCluster]()
 	}
-	return reflect.TypeOf(kinds.New(kind)).Elem()
+	return reflect.TypeOf(meta.NewObject(kind)).Elem()
 }
 
 // SchemaOf is the schema of a kind, for the reference and for tests.

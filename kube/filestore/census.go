@@ -3,7 +3,6 @@
 package filestore
 
 import (
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -18,7 +17,7 @@ type ResourceState struct {
 // does UnreadableFiles: both are asked while one hangs. Secrets, which have no status, are left out.
 func (s *Store) Census() map[ResourceState]int {
 	counts := map[ResourceState]int{}
-	for _, kind := range kinds.All() {
+	for _, kind := range meta.AllKinds() {
 		for _, ready := range []string{"True", "False", "Unknown"} {
 			counts[ResourceState{kind, ready}] = 0
 		}
@@ -30,7 +29,7 @@ func (s *Store) Census() map[ResourceState]int {
 			continue
 		}
 		ready := "Unknown"
-		if condition := kinds.Ready(object); condition != nil && condition.Status != "" {
+		if condition := meta.ReadyCondition(object); condition != nil && condition.Status != "" {
 			ready = condition.Status
 		}
 		counts[ResourceState{key.Kind, ready}]++

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -87,10 +86,10 @@ func isMeantAsManifest(content string) bool {
 // resemblesResource allows for a slip in the type, and for one half of it being absent.
 func resemblesResource(apiVersion string, kind meta.Kind) bool {
 	names := []string{string(meta.KindSecret)}
-	for _, known := range kinds.All() {
+	for _, known := range meta.AllKinds() {
 		names = append(names, string(known))
 	}
-	return isMeantForKaas(apiVersion, kind) || kinds.New(kind) != nil ||
+	return isMeantForKaas(apiVersion, kind) || meta.NewObject(kind) != nil ||
 		meta.Nearest(string(kind), names...) != ""
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/google/uuid"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -101,7 +100,7 @@ func (s *Store) admit(ctx context.Context, objects []meta.Object) (withdraw func
 // creation is the write of a new resource.
 func creation(object meta.Object) *fileWrite {
 	key := keyOf(object)
-	if !meta.IsResourceName(key.Name) || kinds.New(key.Kind) == nil {
+	if !meta.IsResourceName(key.Name) || meta.NewObject(key.Kind) == nil {
 		return failedWrite(key, fmt.Errorf("%s: metadata.name must be an RFC 1123 subdomain: %w", key, meta.ErrInvalid))
 	}
 	text, err := encodeManifest(object)

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"kaas/internal/base/aclgap"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/meta"
@@ -87,7 +86,7 @@ func TestLargeResourceCannotGrowBeyondParsing(t *testing.T) {
 	write(t, filepath.Join(dir, "user.yaml"), user+strings.Repeat(acl, 900))
 	s.expect(meta.KindUser, "huge")
 	for range 2 {
-		if gap := s.options.Memory.Gap.Load(); gap != aclgap.Unknown || s.Unreadable() != 1 {
+		if gap := s.options.Memory.Gap.Load(); gap != meta.ACLGapUnknown || s.Unreadable() != 1 {
 			t.Errorf("the gap is %d, with %d unreadable files", gap, s.Unreadable())
 		}
 		s.end()

@@ -13,7 +13,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"kaas/internal/jsontree"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -60,7 +59,7 @@ func typeOf(tree map[string]any) (apiVersion string, kind meta.Kind) {
 
 // isRead reports whether documents of this type are resources.
 func isRead(apiVersion string, kind meta.Kind) bool {
-	return kinds.New(kind) != nil && apiVersion == apiVersionOf(kind) || isStrimzi(apiVersion, kind)
+	return meta.NewObject(kind) != nil && apiVersion == apiVersionOf(kind) || isStrimzi(apiVersion, kind)
 }
 
 // isMeantForKaas reports whether a document is of kaas' group, or of Strimzi's and more or
@@ -123,7 +122,7 @@ func noteForeign(apiVersion string, kind meta.Kind) string {
 	switch {
 	case isCluster(apiVersion, kind):
 		return what + " (it has an effect only in Kubernetes)"
-	case isMeantForKaas(apiVersion, kind) || kinds.New(kind) != nil || meta.Nearest(string(kind), string(meta.KindTopic), string(meta.KindUser)) != "":
+	case isMeantForKaas(apiVersion, kind) || meta.NewObject(kind) != nil || meta.Nearest(string(kind), string(meta.KindTopic), string(meta.KindUser)) != "":
 		return fmt.Sprintf("%s (kaas reads %s %s, %s KafkaTopic and KafkaUser from v1alpha1 to v1, and %s Secret)",
 			what, meta.APIVersion, kindNames(), meta.StrimziGroup, meta.SecretAPIVersion)
 	case strings.HasPrefix(apiVersion, meta.StrimziGroup+"/") && kind == "Kafka":
@@ -135,7 +134,7 @@ func noteForeign(apiVersion string, kind meta.Kind) string {
 // kindNames lists the kinds of kaas for a message.
 func kindNames() string {
 	var names []string
-	for _, kind := range kinds.All() {
+	for _, kind := range meta.AllKinds() {
 		names = append(names, string(kind))
 	}
 	last := len(names) - 1
@@ -158,7 +157,7 @@ func objectFromTree(kind meta.Kind, tree map[string]any) (meta.Object, error) {
 }
 
 func objectFromJSON(kind meta.Kind, raw json.RawMessage) (meta.Object, error) {
-	object := kinds.New(kind)
+	object := meta.NewObject(kind)
 	if object == nil {
 		return nil, fmt.Errorf("kind %s: %w", kind, meta.ErrInvalid)
 	}
@@ -171,7 +170,7 @@ func objectFromJSON(kind meta.Kind, raw json.RawMessage) (meta.Object, error) {
 		if raw, err = json.Marshal(blocks); err != nil {
 			return nil, err
 		}
-		object = kinds.New(kind)
+		object = meta.NewObject(kind)
 		if err := decodeJSON(raw, object); err != nil {
 			if kind == meta.KindSecret {
 				raw = nil // so that no value is quoted
@@ -299,7 +298,7 @@ func encodeManifest(object meta.Object) (string, error) {
 
 // encodeSpecStatus returns both as JSON; a status without content is nil.
 func encodeSpecStatus(object meta.Object) (spec, status json.RawMessage, err error) {
-	parts := kinds.PartsOf(object)
+	parts := meta.PartsOf(object)
 	specValue, statusValue := parts.Spec, parts.Status
 	if secret, ok := object.(*meta.Secret); ok {
 		specValue, statusValue = []any{secret.Type, secret.Data, secret.StringData}, struct{}{}
@@ -324,11 +323,11 @@ func setStatus(object meta.Object, status json.RawMessage) error {
 	if _, isSecret := object.(*meta.Secret); isSecret {
 		return nil
 	}
-	into := kinds.PartsOf(object).Status
+	into := meta.PartsOf(object).Status
 	if into == nil {
 		return fmt.Errorf("%T: %w", object, meta.ErrInvalid)
 	}
-	kinds.ClearStatus(object)
+	meta.ClearStatus(object)
 	if status == nil {
 		return nil
 	}

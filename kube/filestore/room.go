@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 
-	"kaas/internal/base/aclgap"
 	"kaas/internal/budget"
 	"kaas/meta"
 	"kaas/meta/capacity"
@@ -40,7 +39,7 @@ type Memory struct {
 	// Priority is Required for what must never wait, and Urgent for a user that restricts access.
 	Priority func(meta.Object) capacity.Priority
 	// Gap is told whether such restrictions wait.
-	Gap *aclgap.Signal
+	Gap *meta.ACLGapSignal
 }
 
 // room is what one look at the files may still load.

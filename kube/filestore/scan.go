@@ -17,7 +17,6 @@ import (
 	"github.com/google/uuid"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/internal/vfs"
 	"kaas/meta"
 )
@@ -676,7 +675,7 @@ func sameSpec(a, b meta.Object) bool {
 }
 
 func observedGeneration(object meta.Object) int64 {
-	if generation := kinds.PartsOf(object).ObservedGeneration; generation != nil {
+	if generation := meta.PartsOf(object).ObservedGeneration; generation != nil {
 		return *generation
 	}
 	return 0
@@ -747,7 +746,7 @@ func (s *Store) noteFile(current meta.Object, file *resourceFile) {
 	}
 	same := true
 	for _, kind := range []string{ConditionFileValid, ConditionFieldsKnown} {
-		have := meta.FindCondition(*kinds.PartsOf(current).Conditions, kind)
+		have := meta.FindCondition(*meta.PartsOf(current).Conditions, kind)
 		want, present := wanted[kind]
 		same = same && (have != nil) == present && (have == nil || have.Message == want.Message)
 	}
@@ -755,7 +754,7 @@ func (s *Store) noteFile(current meta.Object, file *resourceFile) {
 		return
 	}
 	next := current.Clone()
-	conditions := kinds.PartsOf(next).Conditions
+	conditions := meta.PartsOf(next).Conditions
 	*conditions = slices.DeleteFunc(*conditions, func(c meta.Condition) bool {
 		return c.Type == ConditionFileValid || c.Type == ConditionFieldsKnown
 	})

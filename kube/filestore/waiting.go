@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/aclgap"
 	"kaas/internal/vfs"
 	"kaas/meta"
 	"kaas/meta/capacity"
@@ -39,7 +38,7 @@ type waitingFile struct {
 	documents   []waitingDocument
 	neededBytes int64 // the least of any document
 	count       int32
-	gap         aclgap.Gap
+	gap         meta.ACLGap
 	secrets     bool
 	// outdated is set if the file's content was not accepted. It is read again once it is.
 	outdated bool
@@ -55,7 +54,7 @@ func (w *waitingFile) add(document waitingDocument) {
 	w.neededBytes = min(w.neededBytes, document.neededBytes)
 	w.secrets = w.secrets || document.secret
 	if document.restricts {
-		w.gap = aclgap.NewUsers
+		w.gap = meta.ACLGapNewUsers
 	}
 }
 
@@ -134,17 +133,17 @@ func (f roomFilter) keep(parsed parsedDocument) bool {
 	return loaded
 }
 
-func gapOfUnparsed(text string, inForce *resourceFile) aclgap.Gap {
+func gapOfUnparsed(text string, inForce *resourceFile) meta.ACLGap {
 	givesAccess := func(key resourceKey) bool { return key.Kind == meta.KindUser || key.Kind == meta.KindSecret }
 	switch {
 	case inForce != nil && slices.ContainsFunc(inForce.keys(), givesAccess):
-		return aclgap.Unknown
+		return meta.ACLGapUnknown
 	case !strings.Contains(text, string(meta.KindUser)):
-		return aclgap.None
+		return meta.ACLGapNone
 	case strings.Contains(strings.ToLower(text), "deny"):
-		return aclgap.Unknown
+		return meta.ACLGapUnknown
 	}
-	return aclgap.NewUsers
+	return meta.ACLGapNewUsers
 }
 
 // keepFile records what was read of a file. waiting is nil if there was no content.
@@ -160,7 +159,7 @@ func (s *Store) keepFile(path string, file *resourceFile, waiting *waitingFile) 
 		return
 	}
 	s.forgetWaiting(path)
-	if waiting.count == 0 && waiting.gap == aclgap.None {
+	if waiting.count == 0 && waiting.gap == meta.ACLGapNone {
 		return
 	}
 	waiting.sizeBytes, waiting.modifiedMs, waiting.outdated = file.sizeBytes, file.modifiedMs, file.broken != nil
@@ -231,7 +230,7 @@ func (s *Store) reportWaiting() {
 	if memory == nil {
 		return
 	}
-	count, gap, first, gapFile := 0, aclgap.None, "", ""
+	count, gap, first, gapFile := 0, meta.ACLGapNone, "", ""
 	for path, w := range s.waiting {
 		count += int(w.count)
 		if w.count > 0 && (first == "" || path < first) {
@@ -252,7 +251,7 @@ func (s *Store) reportWaiting() {
 	s.reportedWaiting = count
 	if gap > memory.Gap.Load() {
 		denied := "principals without a KafkaUser"
-		if gap == aclgap.Unknown {
+		if gap == meta.ACLGapUnknown {
 			denied = "all but super users"
 		}
 		s.logger.Error("ACLs do not fit into memory; remove manifests, or raise the broker's memory limit",

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/base/aclgap"
 	"kaas/internal/budget"
 	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
@@ -33,7 +32,7 @@ func openTight(t *testing.T, dir string, shareBytes int64) tightStore {
 	s, err := Open(Options{
 		Dir: dir, Logger: logTo(log), NoNotify: true, RescanInterval: time.Hour, Debounce: time.Nanosecond,
 		Memory: &Memory{
-			Share: budget.NewShare("resources", shareBytes), DefaultPartitions: 1, Gap: new(aclgap.Signal),
+			Share: budget.NewShare("resources", shareBytes), DefaultPartitions: 1, Gap: new(meta.ACLGapSignal),
 			Priority: func(meta.Object) capacity.Priority { return capacity.Ordinary },
 		},
 	})
@@ -139,8 +138,8 @@ func TestHugeDocumentIsParsedOnlyIfItWasInForce(t *testing.T) {
 	for _, step := range []struct {
 		shareBytes int64
 		loaded     string
-		gap        aclgap.Gap
-	}{{500 << 10, "", aclgap.Unknown}, {10 << 20, "huge", aclgap.None}, {1, "huge", aclgap.None}} {
+		gap        meta.ACLGap
+	}{{500 << 10, "", meta.ACLGapUnknown}, {10 << 20, "huge", meta.ACLGapNone}, {1, "huge", meta.ACLGapNone}} {
 		s := openTight(t, dir, step.shareBytes)
 		s.expect(meta.KindUser, step.loaded)
 		if gap := s.options.Memory.Gap.Load(); gap != step.gap || s.UnreadableFileWithACLs() != "" {

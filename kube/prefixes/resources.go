@@ -6,14 +6,12 @@ import (
 	"strings"
 
 	"kaas/auth"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
 // ownTopics belong to the brokers, whatever the prefixes are.
-var ownTopics = []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic, schematopic.Name}
+var ownTopics = []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic, meta.SchemasTopic}
 
 // Check returns an error that names the prefixes if an object of the store breaks the rule.
 func (r *Rule) Check(object meta.Object) error {
@@ -49,7 +47,7 @@ func (r *Rule) Confine(object meta.Object) error {
 	switch resource := object.(type) {
 	case *meta.KafkaUser:
 		if err := auth.DropACLs(resource, o.checkACL); err != nil {
-			problem := kinds.ReasonOutsidePrefixes + ": " + strings.ReplaceAll(err.Error(), "\n", "; ")
+			problem := meta.ReasonOutsidePrefixes + ": " + strings.ReplaceAll(err.Error(), "\n", "; ")
 			resource.Spec.Unresolved = slices.Concat([]string{problem}, resource.Spec.Unresolved)
 		}
 	case *meta.KafkaTopic:

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"strings"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 )
 
@@ -136,7 +135,7 @@ func contentOf(object meta.Object) content {
 		addMap(&c, o.Data)
 		addMap(&c, o.StringData)
 	default:
-		spec, _ := json.Marshal(kinds.PartsOf(object).Spec) // it was decoded from JSON
+		spec, _ := json.Marshal(meta.PartsOf(object).Spec) // it was decoded from JSON
 		c.textBytes += len(spec)
 	}
 	return c

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/meta/watch"
 	"kaas/obs"
@@ -18,7 +17,7 @@ import (
 //
 // A remote store is an API server. It may be away, so Follow does not wait for it.
 func (l *Ledger) Follow(ctx context.Context, store meta.ResourceStore, remote bool) (stop func(), err error) {
-	counted := kinds.Where(func(k kinds.Kind) bool { return k.Name != meta.KindBrokerConfig })
+	counted := meta.KindsWhere(func(k meta.KindInfo) bool { return k.Name != meta.KindBrokerConfig })
 	// An API server may lack the definition of one kind, so there each has its own loop.
 	groups := [][]meta.Kind{append(counted, meta.KindSecret)}
 	if remote {

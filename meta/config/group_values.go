@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"kaas/internal/base/isoduration"
 )
 
 // groupRange names a group key and the broker keys that bound it; "" is no bound. The broker's
@@ -114,7 +112,7 @@ type OffsetReset struct {
 
 func parseOffsetReset(text string) (OffsetReset, bool) {
 	if duration, ok := strings.CutPrefix(text, "by_duration:"); ok {
-		age, err := isoduration.Parse(duration)
+		age, err := ParseISODuration(duration)
 		return OffsetReset{ByDuration: true, Age: age}, err == nil
 	}
 	return OffsetReset{Earliest: text == "earliest"}, text == "earliest" || text == "latest"

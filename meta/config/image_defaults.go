@@ -3,7 +3,6 @@ package config
 import (
 	"strings"
 
-	"kaas/internal/base/container"
 	"kaas/meta/jaas"
 )
 
@@ -13,8 +12,8 @@ const imageOrigin = "the default of the image"
 
 // imageInput is readInput, and in the image adds its defaults, which every setting overrides. Without
 // a file it takes the one that was mounted for another image.
-func imageInput(root container.Root, files, env, overrides []string) (*input, imageState, error) {
-	if !container.IsImage(env) {
+func imageInput(root ContainerRoot, files, env, overrides []string) (*input, imageState, error) {
+	if !IsImage(env) {
 		in, err := readInput(files, env, overrides)
 		return in, imageState{}, err
 	}
@@ -52,7 +51,7 @@ func imageInput(root container.Root, files, env, overrides []string) (*input, im
 
 type imageState struct {
 	active bool
-	root   container.Root
+	root   ContainerRoot
 	// dirsWereOverridden says that earlier images used /data in spite of this configuration.
 	dirsWereOverridden bool
 	namesJAASFile      bool
@@ -61,7 +60,7 @@ type imageState struct {
 // CheckContainer returns what a broker in a container must say about its mounts before it
 // starts. A cluster's volume is not looked at, because it may hang.
 func (b *Broker) CheckContainer(clusterMode bool) (warnings []string, err error) {
-	if b.Dev || b.Ephemeral || !b.image.active && !container.IsMainProcess() {
+	if b.Dev || b.Ephemeral || !b.image.active && !IsMainProcess() {
 		return nil, nil
 	}
 	if b.image.active && !clusterMode {

@@ -5,8 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"kaas/internal/base/container"
 )
 
 func TestImageDefaultsLoseAgainstEverySetting(t *testing.T) {
@@ -38,7 +36,7 @@ func TestImageDefaultsLoseAgainstEverySetting(t *testing.T) {
 		if c.path == own {
 			files = []string{root + own}
 		}
-		b, _, err := loadBelow(container.Root(root), files, append(strings.Fields(c.env), container.ImageVariable+"=true"), nil)
+		b, _, err := loadBelow(ContainerRoot(root), files, append(strings.Fields(c.env), ImageVariable+"=true"), nil)
 		if err != nil {
 			t.Fatalf("%+v: %v", c, err)
 		}

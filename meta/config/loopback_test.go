@@ -3,8 +3,6 @@ package config
 import (
 	"strings"
 	"testing"
-
-	"kaas/internal/base/container"
 )
 
 func TestListenerIsOnLoopbackUnlessClientsAreElsewhere(t *testing.T) {
@@ -18,13 +16,13 @@ func TestListenerIsOnLoopbackUnlessClientsAreElsewhere(t *testing.T) {
 		{"", "advertised.host.name=broker", ":9092"},
 		{"", "host.name=192.0.2.1", "192.0.2.1:9092"},
 		{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:19092", "", ":19092"},
-		{container.ImageVariable + "=true", "", ":9092"},
-		{container.ImageVariable + "=true", "port=9093", ":9093"},
+		{ImageVariable + "=true", "", ":9092"},
+		{ImageVariable + "=true", "port=9093", ":9093"},
 		{"KUBERNETES_SERVICE_HOST=192.0.2.1", "", ":9092"},
 		{"MY_POD_NAME=kaas-0", "", ":9092"},
 	} {
 		for _, defaults := range []map[string]string{nil, ephemeralDefaults} {
-			root := container.Root(t.TempDir())
+			root := ContainerRoot(t.TempDir())
 			b, _, err := loadWith(defaults, root, nil, strings.Fields(c.env), strings.Fields(c.settings))
 			if err != nil {
 				t.Fatalf("%+v: %v", c, err)

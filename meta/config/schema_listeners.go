@@ -5,20 +5,20 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/base/schematopic"
+	"kaas/meta"
 )
 
 const schemaTLSListenerKey = registryPrefix + "tls.listener.name"
 
 func init() {
-	schematopic.SetListeners = func(s schematopic.Settings, addresses []string) {
-		s.(*Broker).set[schematopic.ListenersKey] = strings.Join(addresses, ",")
+	meta.SetRegistryListeners = func(s meta.RegistrySettings, addresses []string) {
+		s.(*Broker).set[meta.RegistryListenersKey] = strings.Join(addresses, ",")
 	}
 }
 
 // builtInRegistryKeys configure the schema registry that the broker serves.
 var builtInRegistryKeys = []Key{
-	{Name: schematopic.ListenersKey, Type: List, Default: "", OwnKey: true,
+	{Name: meta.RegistryListenersKey, Type: List, Default: "", OwnKey: true,
 		check: check{validSchemaListeners, "http://host:port or https://host:port, separated by commas"},
 		Doc:   "Addresses of the built-in schema registry, such as http://0.0.0.0:8081. Empty turns it off. The flag --schema-registry chooses port 8081, with the host and the encryption of a listener."},
 	{Name: registryPrefix + "advertised.url", Type: String, Default: "", OwnKey: true,
@@ -48,15 +48,15 @@ func validAdvertisedURL(parsed any) bool {
 
 // fillSchemaListeners gives each address one spelling, which the server and clients can split.
 func (b *Broker) fillSchemaListeners() error {
-	if b.IsSet(schematopic.ListenersKey) {
+	if b.IsSet(meta.RegistryListenersKey) {
 		var addresses []string
-		for _, text := range schematopic.Listeners(b) {
+		for _, text := range meta.RegistryListeners(b) {
 			if e, ok := parseEndpoint(strings.TrimSpace(text)); ok { // all but empty items were checked
 				e.name = strings.ToLower(e.name)
 				addresses = append(addresses, e.String())
 			}
 		}
-		schematopic.SetListeners(b, addresses)
+		meta.SetRegistryListeners(b, addresses)
 	}
 	name := b.set[schemaTLSListenerKey]
 	named := func(l Listener) bool { return l.Encrypts() && strings.EqualFold(l.Name, name) }
@@ -68,7 +68,7 @@ func (b *Broker) fillSchemaListeners() error {
 
 // encryptsSchemas says whether the built-in schema registry has an https address.
 func (b *Broker) encryptsSchemas() bool {
-	return slices.ContainsFunc(schematopic.Listeners(b), func(address string) bool {
+	return slices.ContainsFunc(meta.RegistryListeners(b), func(address string) bool {
 		return strings.HasPrefix(address, "https:")
 	})
 }

@@ -3,13 +3,13 @@ package config
 import (
 	"fmt"
 
-	"kaas/internal/base/schematopic"
+	"kaas/meta"
 )
 
 // checkSchemaTopic keeps a request or a manifest from giving the registry's topic a retention.
 func checkSchemaTopic(b *Broker, name string, next *Topic) error {
-	if b == nil || !schematopic.IsOwned(b, name) || next.CleanupCompact && !next.CleanupDelete {
+	if b == nil || !meta.IsSchemasTopic(b, name) || next.CleanupCompact && !next.CleanupDelete {
 		return nil
 	}
-	return fmt.Errorf("%w, and must have cleanup.policy=compact", schematopic.ErrOwned)
+	return fmt.Errorf("%w, and must have cleanup.policy=compact", meta.ErrSchemasTopic)
 }

@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/service/kinds"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/meta"
@@ -169,7 +168,7 @@ func (w *world) want(name, want string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	resource := w.resources[name]
-	ready := kinds.Ready(resource)
+	ready := meta.ReadyCondition(resource)
 	if ready == nil {
 		ready = &meta.Condition{Status: "no", Reason: "status", ObservedGeneration: resource.Metadata.Generation}
 	}

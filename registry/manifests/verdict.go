@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/registry"
 	"kaas/registry/state"
@@ -107,7 +106,7 @@ func accepted(r registry.Registered) verdict {
 func (v verdict) applyTo(resource *meta.KafkaSchema) *meta.KafkaSchema {
 	has := resource.Status
 	generation := resource.Metadata.Generation
-	ready := kinds.Ready(resource)
+	ready := meta.ReadyCondition(resource)
 	wasReady := ready != nil && ready.Status == "True" && has.ObservedGeneration == generation
 	if wasReady && v.reason == reasonUnavailable {
 		return nil // a failover does not undo a registration
@@ -127,10 +126,10 @@ func (v verdict) applyTo(resource *meta.KafkaSchema) *meta.KafkaSchema {
 	case has.Subject == next.Subject && v.reason != reasonConflict:
 		next.ID, next.Version = has.ID, has.Version
 	}
-	next.Conditions = kinds.StampConditions(time.Now(), generation, has.Conditions, []meta.Condition{condition})
+	next.Conditions = meta.StampConditions(time.Now(), generation, has.Conditions, []meta.Condition{condition})
 	if next.Subject == has.Subject && next.ID == has.ID && next.Version == has.Version &&
 		next.ObservedGeneration == has.ObservedGeneration &&
-		slices.EqualFunc(next.Conditions, has.Conditions, kinds.SameCondition) {
+		slices.EqualFunc(next.Conditions, has.Conditions, meta.SameCondition) {
 		return nil
 	}
 	changed := resource.Clone().(*meta.KafkaSchema)

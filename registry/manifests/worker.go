@@ -8,7 +8,6 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/registry"
 	"kaas/registry/state"
@@ -180,5 +179,5 @@ func (w *worker) report(u update) {
 		w.Logger.Info("the schema of a manifest is registered",
 			"resource", name, "subject", after.Subject, "version", after.Version, "id", after.ID)
 	}
-	kinds.LogReady(w.Logger, name, before.Conditions, after.Conditions)
+	meta.LogReady(w.Logger, name, before.Conditions, after.Conditions)
 }

@@ -15,7 +15,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/coord/shardlog"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -41,7 +40,7 @@ type cluster struct {
 func newCluster(t *testing.T) *cluster {
 	t.Parallel()
 	c := &cluster{t: t}
-	c.setTopic(1, schematopic.Config())
+	c.setTopic(1, meta.SchemasTopicConfig())
 	return c
 }
 
@@ -220,7 +219,7 @@ func (d *disk) Check() error {
 
 func compacted() logstore.Config {
 	c := logstore.DefaultConfig()
-	c.CleanupDelete, c.CleanupCompact, c.MaxMessageBytes = false, true, schematopic.BatchBytes
+	c.CleanupDelete, c.CleanupCompact, c.MaxMessageBytes = false, true, meta.SchemasBatchBytes
 	return c
 }
 

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/limits"
 	"kaas/internal/restorenote"
 	"kaas/internal/testkit/testutil"
@@ -73,7 +72,7 @@ func TestEmptyOrMissingTopicDoesNotReplaceAKnownOne(t *testing.T) {
 	n.resign()
 	c.images.Store(meta.NewImage("test", 0, 0, nil, nil))
 	n.refuses(registry.ErrStorage, "is now missing or empty")
-	c.setTopic(1, schematopic.Config())
+	c.setTopic(1, meta.SchemasTopicConfig())
 	n.lead(openDisk(t, vfs.NewMem(), otherID, compacted()))
 	n.refuses(registry.ErrStorage, "is now missing or empty")
 	n.has(1, "a")
@@ -87,7 +86,7 @@ func TestTopicOfTheWrongShapeIsRefused(t *testing.T) {
 	leader, follower := c.start().lead(c.newDisk().add(written(t, "a", 1))), c.start()
 	leader.catchUp()
 	for remedy, set := range map[string]func(){
-		"it has 3 partitions":        func() { c.setTopic(3, schematopic.Config()) },
+		"it has 3 partitions":        func() { c.setTopic(3, meta.SchemasTopicConfig()) },
 		"set cleanup.policy=compact": func() { c.setTopic(1, nil) },
 		"retention removes schemas":  func() { c.setTopic(1, map[string]string{"cleanup.policy": "compact,delete"}) },
 	} {
@@ -97,7 +96,7 @@ func TestTopicOfTheWrongShapeIsRefused(t *testing.T) {
 			n.has(1, "a")
 		}
 	}
-	c.setTopic(1, schematopic.Config())
+	c.setTopic(1, meta.SchemasTopicConfig())
 	follower.register("b", 2)
 }
 

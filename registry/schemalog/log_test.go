@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/schematopic"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
+	"kaas/meta"
 	"kaas/registry"
 	"kaas/registry/state"
 )
@@ -265,7 +265,7 @@ func TestCallersContextEndsTheWait(t *testing.T) {
 func BenchmarkLoad(b *testing.B) {
 	for _, versions := range []int32{10_000, 100_000} {
 		c := &cluster{t: b}
-		c.setTopic(1, schematopic.Config())
+		c.setTopic(1, meta.SchemasTopicConfig())
 		var batches []batch.View
 		for id := range versions {
 			batches = append(batches, written(b, fmt.Sprint("s", id), id+1))

@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/meta"
 	"kaas/meta/watch"
 	"kaas/obs"
@@ -129,7 +128,7 @@ func (s *eventSource) compare(object meta.Object, before, now readiness) {
 
 func readinessOf(object meta.Object) readiness {
 	r := readiness{kind: object.ResourceKind()}
-	if ready := kinds.Ready(object); ready != nil {
+	if ready := meta.ReadyCondition(object); ready != nil {
 		r.status, r.reason, r.message = ready.Status, ready.Reason, ready.Message
 	}
 	return r
@@ -153,7 +152,7 @@ func (s *eventSource) collect(add obs.Add) {
 	if s.refused != nil {
 		s.refused.count(counts)
 	}
-	for _, kind := range kinds.All() {
+	for _, kind := range meta.AllKinds() {
 		for _, status := range []string{"True", "False", "Unknown"} {
 			add("kaas_resources", float64(counts[readiness{kind: kind, status: status}]), string(kind), status)
 		}

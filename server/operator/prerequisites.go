@@ -22,7 +22,6 @@ import (
 	"kaas/cluster/lease"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/kube/client"
 	"kaas/kube/crd"
 	"kaas/meta"
@@ -40,11 +39,11 @@ const (
 // requiredKinds are those without which the operator does not start. For the others, the store says
 // what is missing.
 func requiredKinds() []meta.Kind {
-	return kinds.Where(func(k kinds.Kind) bool { return k.Need == kinds.Required })
+	return meta.KindsWhere(func(k meta.KindInfo) bool { return k.Need == meta.Required })
 }
 
 func optionalKinds() []meta.Kind {
-	return kinds.Where(func(k kinds.Kind) bool { return k.Need == kinds.Optional })
+	return meta.KindsWhere(func(k meta.KindInfo) bool { return k.Need == meta.Optional })
 }
 
 // checker finds out whether the API server, the CRDs and the RBAC rights are there, and reports
@@ -124,8 +123,8 @@ func neededRights(own string, cfg *config.Broker) []right {
 	need(true, own, leases.Group, leases.Resource, "", "list", "watch")
 	need(true, own, clusterResource.Group, clusterResource.Resource, "", "get", "list", "watch", "create")
 	need(true, own, clusterResource.Group, clusterResource.Resource+"/status", cfg.KubernetesCluster(), "patch")
-	shared := kinds.Where(func(k kinds.Kind) bool {
-		return k.Need == kinds.Required && k.Scope == kinds.WatchedNamespaces
+	shared := meta.KindsWhere(func(k meta.KindInfo) bool {
+		return k.Need == meta.Required && k.Scope == meta.WatchedNamespaces
 	})
 	for _, namespace := range cfg.KubernetesWatchNamespaces {
 		if namespace == "*" {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 
-	"kaas/internal/service/kinds"
 	"kaas/kube/apistore"
 	"kaas/kube/userkeys"
 	"kaas/meta"
@@ -15,7 +14,7 @@ import (
 // place in the metrics. Brokers write the status of a KafkaSchema.
 func reportRefusals(refused *apistore.Store, events *eventSource, logger *slog.Logger) (stop func()) {
 	source := &eventSource{locate: events.locate, report: events.report, seen: map[string]readiness{}}
-	for _, kind := range kinds.Where(func(k kinds.Kind) bool { return k.Scope == kinds.WatchedNamespaces }) {
+	for _, kind := range meta.KindsWhere(func(k meta.KindInfo) bool { return k.Scope == meta.WatchedNamespaces }) {
 		source.newLoop(refused, obs.Discard(), kind).StartInBackground()
 	}
 	events.refused = source

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/internal/base/schematopic"
+	"kaas/meta"
 )
 
 // Trim says which records go. One of Offset and Time is set.
@@ -115,7 +115,7 @@ func (s *Session) checkDeletes(ctx context.Context, topic string) error {
 	}
 	for _, c := range configs {
 		if c.Name == "cleanup.policy" && c.Value != nil && strings.Contains(*c.Value, "compact") && !strings.Contains(*c.Value, "delete") {
-			if topic == schematopic.Name {
+			if topic == meta.SchemasTopic {
 				return fmt.Errorf("%s has the schemas of a registry, and cannot be trimmed; see kaas schemas delete", topic)
 			}
 			return fmt.Errorf("%s has cleanup.policy=compact, and cannot be trimmed; add delete to its policy first", topic)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"kaas/internal/limits"
-	"kaas/internal/service/kinds"
 	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -97,7 +96,7 @@ func newMemoryStore(resources []resource) *memoryStore {
 	s := &memoryStore{written: make(chan struct{}, 1), ready: map[string]meta.Condition{}}
 	for i, r := range resources {
 		object := r.object.Clone()
-		kinds.ClearStatus(object)
+		meta.ClearStatus(object)
 		m := object.Meta()
 		m.UID, m.ResourceVersion, m.Generation, m.CreationTimestamp = strconv.Itoa(i), "1", 1, time.Unix(int64(i)+1, 0)
 		s.objects = append(s.objects, object)
@@ -126,7 +125,7 @@ func (*memoryStore) Update(_ context.Context, object meta.Object) (meta.Object, 
 }
 
 func (s *memoryStore) UpdateStatus(_ context.Context, object meta.Object) (meta.Object, error) {
-	if ready := kinds.Ready(object); ready != nil {
+	if ready := meta.ReadyCondition(object); ready != nil {
 		s.mu.Lock()
 		s.ready[nameOf(object)] = *ready
 		s.mu.Unlock()

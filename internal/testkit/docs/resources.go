@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/internal/service/kinds"
 	"kaas/kube/crd"
+	"kaas/meta"
 )
 
 // Resources returns the page of the resources' fields, from the descriptions in the CRDs. If the
 // text directory has a file that is named after a kind, it follows that kind's table.
 func Resources() []byte {
 	b := newPage("resources.md")
-	for _, kind := range append(kinds.All(), crd.KindCluster) {
+	for _, kind := range append(meta.AllKinds(), crd.KindCluster) {
 		schema := crd.SchemaOf(kind)
 		fmt.Fprintf(b, "\n## %s\n\n%s\n\n", kind, schema.Description)
 		b.WriteString("| field | type | meaning |\n|---|---|---|\n")

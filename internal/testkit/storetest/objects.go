@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync"
 
-	"kaas/internal/service/kinds"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
@@ -34,8 +33,8 @@ func (s suite) testEveryKind() {
 	objects := []meta.Object{
 		&meta.Secret{APIVersion: meta.SecretAPIVersion, Kind: meta.KindSecret, Type: "Opaque", StringData: map[string]any{"password": "p: w"}},
 	}
-	for _, kind := range kinds.All() {
-		object := kinds.New(kind)
+	for _, kind := range meta.AllKinds() {
+		object := meta.NewObject(kind)
 		switch empty := object.(type) {
 		case *meta.KafkaTopic:
 			object = newTopic("a", 1)

@@ -1,28 +1,26 @@
-package kinds
+package meta
 
 import (
 	"log/slog"
 	"time"
-
-	"kaas/meta"
 )
 
 // The reconcilers of all kinds treat conditions alike.
 
 // StampConditions carries over conditions of other writers and the transition
 // times of conditions whose status did not change.
-func StampConditions(now time.Time, generation int64, old, next []meta.Condition) []meta.Condition {
+func StampConditions(now time.Time, generation int64, old, next []Condition) []Condition {
 	now = now.UTC().Truncate(time.Second)
 	for i := range next {
 		condition := &next[i]
 		condition.ObservedGeneration = generation
 		condition.LastTransitionTime = now
-		if before := meta.FindCondition(old, condition.Type); before != nil && before.Status == condition.Status && !before.LastTransitionTime.IsZero() {
+		if before := FindCondition(old, condition.Type); before != nil && before.Status == condition.Status && !before.LastTransitionTime.IsZero() {
 			condition.LastTransitionTime = before.LastTransitionTime
 		}
 	}
 	for _, before := range old {
-		if meta.FindCondition(next, before.Type) == nil {
+		if FindCondition(next, before.Type) == nil {
 			next = append(next, before)
 		}
 	}
@@ -30,7 +28,7 @@ func StampConditions(now time.Time, generation int64, old, next []meta.Condition
 }
 
 // SameCondition reports whether two conditions are equal.
-func SameCondition(a, b meta.Condition) bool {
+func SameCondition(a, b Condition) bool {
 	sameTime := a.LastTransitionTime.Equal(b.LastTransitionTime)
 	a.LastTransitionTime = b.LastTransitionTime // two time.Time may be one moment and yet differ by ==
 	return sameTime && a == b
@@ -38,8 +36,8 @@ func SameCondition(a, b meta.Condition) bool {
 
 // LogReady says that a spec is refused, for another reason than before, or in force
 // again.
-func LogReady(logger *slog.Logger, resource string, before, after []meta.Condition) {
-	old, now := meta.FindCondition(before, meta.ConditionReady), meta.FindCondition(after, meta.ConditionReady)
+func LogReady(logger *slog.Logger, resource string, before, after []Condition) {
+	old, now := FindCondition(before, ConditionReady), FindCondition(after, ConditionReady)
 	switch {
 	case now == nil || old != nil && old.Reason == now.Reason && old.Message == now.Message:
 	case now.Status == "False":

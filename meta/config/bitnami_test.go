@@ -1,4 +1,4 @@
-package container
+package config
 
 import (
 	"os"
@@ -24,7 +24,7 @@ func TestUnusedFilesOfBitnamiAreNamed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		warnings := Root(root).BitnamiWarnings(c.namesJAASFile)
+		warnings := ContainerRoot(root).BitnamiWarnings(c.namesJAASFile)
 		if len(warnings) != len(c.want) {
 			t.Fatalf("%+v: %q", c, warnings)
 		}

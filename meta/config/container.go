@@ -1,6 +1,4 @@
-// Package container finds the volumes and the configuration file that were mounted into a broker's
-// container, also at the places of other Kafka images, and says when data is on no volume.
-package container
+package config
 
 import (
 	"errors"
@@ -12,6 +10,9 @@ import (
 	"strings"
 	"syscall"
 )
+
+// MERGED container finds the volumes and the configuration file that were mounted into a broker's
+// container, also at the places of other Kafka images, and says when data is on no volume.
 
 // ImageVariable is set by the image. It selects the image's defaults, which must lose against a
 // mounted file. A KAFKA_ variable would win.
@@ -37,8 +38,8 @@ var configFiles = []string{
 	"/opt/bitnami/kafka/config/server.properties",
 }
 
-// Root is the directory that stands for "/". It is empty except in tests.
-type Root string
+// ContainerRoot is the directory that stands for "/". It is empty except in tests.
+type ContainerRoot string
 
 // IsImage says whether env, as os.Environ returns it, is that of the kaas image.
 func IsImage(env []string) bool { return slices.Contains(env, ImageVariable+"=true") }
@@ -55,12 +56,12 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
 }
 
-func (r Root) hasData(dir string) bool {
+func (r ContainerRoot) hasData(dir string) bool {
 	return exists(filepath.Join(string(r), dir, "meta.properties"))
 }
 
 // ConfigFile returns the file that was mounted for another image, or "".
-func (r Root) ConfigFile() string {
+func (r ContainerRoot) ConfigFile() string {
 	for _, file := range configFiles {
 		if exists(string(r) + file) {
 			return string(r) + file
@@ -71,7 +72,7 @@ func (r Root) ConfigFile() string {
 
 // DefaultDir returns the log directory of a configuration that names none: the one that has data,
 // else the one on a mounted volume, else /data.
-func (r Root) DefaultDir() (string, error) {
+func (r ContainerRoot) DefaultDir() (string, error) {
 	if r.hasData(ownDir) {
 		return ownDir, nil
 	}
@@ -83,7 +84,7 @@ func (r Root) DefaultDir() (string, error) {
 }
 
 // mountedDirs returns those of otherDirs for which a volume was mounted.
-func (r Root) mountedDirs() (dirs []string) {
+func (r ContainerRoot) mountedDirs() (dirs []string) {
 	mounts := r.mounts()
 	for _, dir := range otherDirs {
 		m := mounts.holding(dir)
@@ -96,7 +97,7 @@ func (r Root) mountedDirs() (dirs []string) {
 
 // CheckImageDirs is for a broker in the image that is about to use dirs. overridden says that they
 // come from a setting which earlier images replaced with /data.
-func (r Root) CheckImageDirs(dirs []string, overridden bool) (warnings []string, err error) {
+func (r ContainerRoot) CheckImageDirs(dirs []string, overridden bool) (warnings []string, err error) {
 	dirs = absolute(dirs)
 	if usesOwn := slices.Contains(dirs, ownDir); !usesOwn && r.hasData(ownDir) {
 		text := fmt.Sprintf("%s holds a broker's data, but the log directory is %s", ownDir, strings.Join(dirs, ","))
@@ -120,7 +121,7 @@ func (r Root) CheckImageDirs(dirs []string, overridden bool) (warnings []string,
 }
 
 // checkWritable explains the usual failure of a volume that another image's user owns.
-func (r Root) checkWritable(dir string) error {
+func (r ContainerRoot) checkWritable(dir string) error {
 	existing := dir
 	for existing != "/" && !exists(string(r)+existing) {
 		existing = filepath.Dir(existing)
@@ -133,7 +134,7 @@ func (r Root) checkWritable(dir string) error {
 }
 
 // VolumeWarnings names the directories whose data does not outlive the container.
-func (r Root) VolumeWarnings(dirs []string) (warnings []string) {
+func (r ContainerRoot) VolumeWarnings(dirs []string) (warnings []string) {
 	mounts := r.mounts()
 	if mounts == nil {
 		return []string{"cannot tell whether the data is on a volume, because /proc/self/mountinfo cannot be read"}

@@ -1,4 +1,4 @@
-package container
+package config
 
 import (
 	"os"
@@ -9,7 +9,7 @@ import (
 
 // newRoot makes a container with the anonymous volume of the image. A mount is POINT, or POINT:HOW
 // where HOW is ro, tmpfs or the source. withData are directories.
-func newRoot(t *testing.T, mounts, withData string) Root {
+func newRoot(t *testing.T, mounts, withData string) ContainerRoot {
 	t.Helper()
 	info := "1 0 0:30 / / rw - overlay overlay rw\n2 1 8:1 /var/lib/docker/volumes/" + strings.Repeat("a1", 32) + "/_data /data rw - ext4 /dev/sda1 rw\n"
 	for mount := range strings.FieldsSeq(mounts) {
@@ -39,7 +39,7 @@ func newRoot(t *testing.T, mounts, withData string) Root {
 			t.Fatal(err)
 		}
 	}
-	return Root(root)
+	return ContainerRoot(root)
 }
 
 func TestDefaultDir(t *testing.T) {
@@ -114,7 +114,7 @@ func TestVolumeWarnings(t *testing.T) {
 // Without its directory in the image, a new named volume would belong to root.
 func TestImageHasEveryDirectory(t *testing.T) {
 	t.Parallel()
-	for _, file := range []string{"../../../Dockerfile", "../../../tools/dist/image.go"} {
+	for _, file := range []string{"../../Dockerfile", "../../tools/dist/image.go"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-package kinds_test
+package meta_test
 
 import (
 	"encoding/json"
@@ -9,13 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/service/kinds"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/crd"
 	"kaas/meta"
 )
 
-const root = "../../.."
+const root = ".."
 
 func read(t *testing.T, path string) string {
 	t.Helper()
@@ -63,19 +62,19 @@ func chartVerbs(t *testing.T, template string) (broker, operator map[string][]st
 func TestEveryKindIsComplete(t *testing.T) {
 	t.Parallel()
 	declared := declaredKinds(t)
-	for _, name := range kinds.All() {
+	for _, name := range meta.AllKinds() {
 		if !slices.Contains(declared, name) {
 			t.Errorf("%s is no constant of package meta", name)
 		}
 	}
 	docs := read(t, root+"/docs/resources.md")
 	for _, name := range declared {
-		kind := kinds.Of(name)
+		kind := meta.InfoOf(name)
 		if name == meta.KindSecret {
 			continue
 		}
 		if kind.Name == "" {
-			t.Errorf("%s needs a row in internal/service/kinds/kinds.go", name)
+			t.Errorf("%s needs a row in meta/kinds.go", name)
 			continue
 		}
 		if meta.ManifestFields(name) == nil {
@@ -91,10 +90,10 @@ func TestEveryKindIsComplete(t *testing.T) {
 	}
 }
 
-func checkRoles(t *testing.T, kind kinds.Kind) {
+func checkRoles(t *testing.T, kind meta.KindInfo) {
 	t.Helper()
 	template := "kaas.ownRules"
-	if kind.Scope == kinds.WatchedNamespaces {
+	if kind.Scope == meta.WatchedNamespaces {
 		template = "kaas.sharedRules"
 	}
 	broker, operator := chartVerbs(t, template)
@@ -115,11 +114,11 @@ func checkRoles(t *testing.T, kind kinds.Kind) {
 
 func TestPartsAreThoseOfTheManifest(t *testing.T) {
 	t.Parallel()
-	for _, name := range kinds.All() {
-		object := kinds.New(name)
+	for _, name := range meta.AllKinds() {
+		object := meta.NewObject(name)
 		testutil.Must(t, json.Unmarshal([]byte(`{"metadata": {"name": "a"}, "spec": {"unresolved": ["x"]},
 			"status": {"observedGeneration": 7, "conditions": [{"type": "Ready", "reason": "R"}]}}`), object))
-		parts := kinds.PartsOf(object)
+		parts := meta.PartsOf(object)
 		if object.ResourceKind() != name || *parts.Kind != name || *parts.APIVersion != meta.APIVersion {
 			t.Errorf("a new %s is %+v", name, object)
 		}
@@ -134,13 +133,13 @@ func TestPartsAreThoseOfTheManifest(t *testing.T) {
 				t.Errorf("a %s has the name %s in Kafka", name, named.KafkaName())
 			}
 		}
-		other := kinds.New(name)
-		kinds.ShareStatus(other, object)
-		kinds.ClearStatus(object)
-		if *kinds.PartsOf(other).ObservedGeneration != 7 || kinds.Ready(other).Reason != "R" {
+		other := meta.NewObject(name)
+		meta.ShareStatus(other, object)
+		meta.ClearStatus(object)
+		if *meta.PartsOf(other).ObservedGeneration != 7 || meta.ReadyCondition(other).Reason != "R" {
 			t.Errorf("the shared status of a %s is %+v", name, other)
 		}
-		if *parts.ObservedGeneration != 0 || kinds.Ready(object) != nil {
+		if *parts.ObservedGeneration != 0 || meta.ReadyCondition(object) != nil {
 			t.Errorf("the cleared status of a %s is %+v", name, object)
 		}
 	}
@@ -148,12 +147,12 @@ func TestPartsAreThoseOfTheManifest(t *testing.T) {
 
 func TestKindsOutsideTheTable(t *testing.T) {
 	t.Parallel()
-	secret := kinds.New(meta.KindSecret)
-	kinds.ClearStatus(secret)
-	if secret.ResourceKind() != meta.KindSecret || kinds.PartsOf(secret) != (kinds.Parts{}) || kinds.Ready(secret) != nil {
-		t.Errorf("a Secret has parts: %+v", kinds.PartsOf(secret))
+	secret := meta.NewObject(meta.KindSecret)
+	meta.ClearStatus(secret)
+	if secret.ResourceKind() != meta.KindSecret || meta.PartsOf(secret) != (meta.Parts{}) || meta.ReadyCondition(secret) != nil {
+		t.Errorf("a Secret has parts: %+v", meta.PartsOf(secret))
 	}
-	if object := kinds.New(crd.KindCluster); object != nil {
+	if object := meta.NewObject(crd.KindCluster); object != nil {
 		t.Errorf("a store would keep %+v", object)
 	}
 }

@@ -1,6 +1,4 @@
-// Package isoduration reads the durations of ISO 8601 that follow by_duration: in Kafka's
-// configuration.
-package isoduration
+package config
 
 import (
 	"cmp"
@@ -11,13 +9,16 @@ import (
 	"time"
 )
 
+// MERGED isoduration reads the durations of ISO 8601 that follow by_duration: in Kafka's
+// configuration.
+
 var pattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\+?p(?:(\d+)d)?(?:t((?:\d+h)?(?:\d+m)?(?:\d+(?:[.,]\d{0,9})?s)?))?$`)
 })
 
-// Parse reads days, hours, minutes and seconds, as in P1DT2H3M4.5S, in either case. It refuses
+// ParseISODuration reads days, hours, minutes and seconds, as in P1DT2H3M4.5S, in either case. It refuses
 // negative durations and those above 292 years.
-func Parse(text string) (time.Duration, error) {
+func ParseISODuration(text string) (time.Duration, error) {
 	text = strings.ToLower(text)
 	m := pattern().FindStringSubmatch(text)
 	if m == nil || m[1]+m[2] == "" || strings.HasSuffix(text, "t") {

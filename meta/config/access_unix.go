@@ -1,6 +1,6 @@
 //go:build unix
 
-package container
+package config
 
 import "golang.org/x/sys/unix"
 

@@ -1,15 +1,13 @@
-package kinds
+package meta
 
 import (
 	"reflect"
-
-	"kaas/meta"
 )
 
 // Parts points to the fields of an object that every kind has.
 type Parts struct {
 	APIVersion *string
-	Kind       *meta.Kind
+	Kind       *Kind
 	// Spec points to a struct, as Status does.
 	Spec any
 	// KafkaName is the field of the spec that overrides metadata.name. It is nil if there is none.
@@ -18,11 +16,11 @@ type Parts struct {
 
 	Status             any
 	ObservedGeneration *int64
-	Conditions         *[]meta.Condition
+	Conditions         *[]Condition
 }
 
 // PartsOf returns the parts of an object. All of them are nil for a Secret.
-func PartsOf(object meta.Object) Parts {
+func PartsOf(object Object) Parts {
 	for i := range table {
 		if parts, ok := table[i].shape.parts(object); ok {
 			return parts
@@ -32,46 +30,46 @@ func PartsOf(object meta.Object) Parts {
 }
 
 // ClearStatus empties the status of an object, if its kind has one.
-func ClearStatus(object meta.Object) {
+func ClearStatus(object Object) {
 	if status := PartsOf(object).Status; status != nil {
 		reflect.ValueOf(status).Elem().SetZero()
 	}
 }
 
 // ShareStatus gives an object the status of another one of its kind, without copying maps and slices.
-func ShareStatus(to, from meta.Object) {
+func ShareStatus(to, from Object) {
 	if status := PartsOf(to).Status; status != nil {
 		reflect.ValueOf(status).Elem().Set(reflect.ValueOf(PartsOf(from).Status).Elem())
 	}
 }
 
-// Ready returns the condition Ready of an object, or nil.
-func Ready(object meta.Object) *meta.Condition {
+// ReadyCondition returns the condition Ready of an object, or nil.
+func ReadyCondition(object Object) *Condition {
 	if conditions := PartsOf(object).Conditions; conditions != nil {
-		return meta.FindCondition(*conditions, meta.ConditionReady)
+		return FindCondition(*conditions, ConditionReady)
 	}
 	return nil
 }
 
 // shape is the Go type of a kind.
 type shape interface {
-	empty() meta.Object
+	empty() Object
 	// parts returns false for an object of another type.
-	parts(meta.Object) (Parts, bool)
+	parts(Object) (Parts, bool)
 }
 
 type objectPointer[T any] interface {
 	*T
-	meta.Object
+	Object
 }
 
 type typedShape[T any, P objectPointer[T]] func(P) Parts
 
 func shapeOf[T any, P objectPointer[T]](parts func(P) Parts) shape { return typedShape[T, P](parts) }
 
-func (typedShape[T, P]) empty() meta.Object { return P(new(T)) }
+func (typedShape[T, P]) empty() Object { return P(new(T)) }
 
-func (s typedShape[T, P]) parts(object meta.Object) (Parts, bool) {
+func (s typedShape[T, P]) parts(object Object) (Parts, bool) {
 	typed, ok := object.(P)
 	if !ok {
 		return Parts{}, false

@@ -1,4 +1,4 @@
-package container
+package config
 
 import (
 	"os"
@@ -17,10 +17,10 @@ type mount struct {
 
 type mounts []mount
 
-var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
 // mounts returns nil if they cannot be read.
-func (r Root) mounts() (all mounts) {
+func (r ContainerRoot) mounts() (all mounts) {
 	text, err := os.ReadFile(string(r) + "/proc/self/mountinfo")
 	if err != nil {
 		return nil // VolumeWarnings reports it
@@ -28,7 +28,7 @@ func (r Root) mounts() (all mounts) {
 	for line := range strings.Lines(string(text)) {
 		before, after, _ := strings.Cut(line, " - ")
 		if own, super := strings.Fields(before), strings.Fields(after); len(own) >= 6 && len(super) > 0 {
-			all = append(all, mount{own[3], unescape.Replace(own[4]), super[0], slices.Contains(strings.Split(own[5], ","), "ro")})
+			all = append(all, mount{own[3], mountEscapes.Replace(own[4]), super[0], slices.Contains(strings.Split(own[5], ","), "ro")})
 		}
 	}
 	return all

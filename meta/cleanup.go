@@ -1,4 +1,4 @@
-package kinds
+package meta
 
 import "strings"
 

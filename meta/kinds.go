@@ -1,82 +1,81 @@
-// Package kinds is the table of resource kinds. The stores, the brokers' cache, the operator, the
+package meta
+
+import (
+	"errors"
+)
+
+// MERGED kinds is the table of resource kinds. The stores, the brokers' cache, the operator, the
 // CRDs, the console, restore and kaas validate take their kinds from it, and reach the fields that
 // all kinds share through PartsOf.
 //
 // Secret and KafkaCluster are not in the table. Kubernetes defines the first, and no store keeps
 // the second.
-package kinds
-
-import (
-	"errors"
-
-	"kaas/meta"
-)
 
 // table has no field names in its rows, so that the compiler finds a missing column. Topics come
 // first, and a restore creates resources in the reverse order.
-var table = [...]Kind{
-	{meta.KindTopic, "kafkatopics", WatchedNamespaces, Required, shapeOf(topicParts)},
-	{meta.KindUser, "kafkausers", WatchedNamespaces, Required, shapeOf(userParts)},
-	{meta.KindBrokerConfig, "kafkabrokerconfigs", OwnNamespace, Required, shapeOf(brokerConfigParts)},
-	{meta.KindGroupConfig, "kafkagroupconfigs", OwnNamespace, Required, shapeOf(configParts)},
-	{meta.KindClientMetrics, "kafkaclientmetrics", OwnNamespace, Required, shapeOf(configParts)},
-	{meta.KindQuota, "kafkaquotas", OwnNamespace, Required, shapeOf(configParts)},
-	{meta.KindSchema, "kafkaschemas", WatchedNamespaces, Optional, shapeOf(schemaParts)},
+var table = [...]KindInfo{
+	{KindTopic, "kafkatopics", WatchedNamespaces, Required, shapeOf(topicParts)},
+	{KindUser, "kafkausers", WatchedNamespaces, Required, shapeOf(userParts)},
+	{KindBrokerConfig, "kafkabrokerconfigs", OwnNamespace, Required, shapeOf(brokerConfigParts)},
+	{KindGroupConfig, "kafkagroupconfigs", OwnNamespace, Required, shapeOf(configParts)},
+	{KindClientMetrics, "kafkaclientmetrics", OwnNamespace, Required, shapeOf(configParts)},
+	{KindQuota, "kafkaquotas", OwnNamespace, Required, shapeOf(configParts)},
+	{KindSchema, "kafkaschemas", WatchedNamespaces, Optional, shapeOf(schemaParts)},
 }
 
-func topicParts(o *meta.KafkaTopic) Parts {
+func topicParts(o *KafkaTopic) Parts {
 	return Parts{&o.APIVersion, &o.Kind, &o.Spec, &o.Spec.TopicName, &o.Spec.Unresolved,
 		&o.Status, &o.Status.ObservedGeneration, &o.Status.Conditions}
 }
 
-func userParts(o *meta.KafkaUser) Parts {
+func userParts(o *KafkaUser) Parts {
 	return Parts{&o.APIVersion, &o.Kind, &o.Spec, &o.Spec.UserName, &o.Spec.Unresolved,
 		&o.Status, &o.Status.ObservedGeneration, &o.Status.Conditions}
 }
 
-func brokerConfigParts(o *meta.KafkaBrokerConfig) Parts {
+func brokerConfigParts(o *KafkaBrokerConfig) Parts {
 	return Parts{&o.APIVersion, &o.Kind, &o.Spec, nil, &o.Spec.Unresolved,
 		&o.Status, &o.Status.ObservedGeneration, &o.Status.Conditions}
 }
 
-func configParts(o *meta.KafkaConfig) Parts {
+func configParts(o *KafkaConfig) Parts {
 	return Parts{&o.APIVersion, &o.Kind, &o.Spec, &o.Spec.Name, &o.Spec.Unresolved,
 		&o.Status, &o.Status.ObservedGeneration, &o.Status.Conditions}
 }
 
-func schemaParts(o *meta.KafkaSchema) Parts {
+func schemaParts(o *KafkaSchema) Parts {
 	return Parts{&o.APIVersion, &o.Kind, &o.Spec, &o.Spec.Subject, &o.Spec.Unresolved,
 		&o.Status, &o.Status.ObservedGeneration, &o.Status.Conditions}
 }
 
-// Kind is a row of the table.
-type Kind struct {
-	Name meta.Kind
+// KindInfo is a row of the table.
+type KindInfo struct {
+	Name Kind
 	// Plural is the name in API paths and RBAC rules.
 	Plural string
-	Scope  Scope
-	Need   Need
+	Scope  KindScope
+	Need   KindNeed
 
 	shape shape
 }
 
-// Scope says from which namespaces a cluster takes resources of a kind.
-type Scope uint8
+// KindScope says from which namespaces a cluster takes resources of a kind.
+type KindScope uint8
 
 const (
 	// OwnNamespace is for kinds that configure the brokers, which those who may write to another
 	// namespace must not do.
-	OwnNamespace Scope = iota + 1
+	OwnNamespace KindScope = iota + 1
 	// WatchedNamespaces adds kubernetes.watch.namespaces.
 	WatchedNamespaces
 )
 
-// Need says whether a cluster works without the CRD and the RBAC rules of a kind.
-type Need uint8
+// KindNeed says whether a cluster works without the CRD and the RBAC rules of a kind.
+type KindNeed uint8
 
 const (
 	// Required kinds hold up the operator, and a broker's first start.
-	Required Need = iota + 1
+	Required KindNeed = iota + 1
 	// Optional is for every new kind, because helm upgrade installs no CRDs. The brokers' cache
 	// keeps these kinds in a form that earlier releases skip, so a kind never becomes Required.
 	Optional
@@ -86,22 +85,22 @@ const (
 // The store logs that once. Others carry on without the kind, and keep what they know of it.
 var ErrNotInstalled = errors.New("the kind is not installed")
 
-// Of returns the row of a kind. It is the zero Kind if there is none.
-func Of(name meta.Kind) Kind {
+// InfoOf returns the row of a kind. It is the zero Kind if there is none.
+func InfoOf(name Kind) KindInfo {
 	for i := range table {
 		if table[i].Name == name {
 			return table[i]
 		}
 	}
-	return Kind{}
+	return KindInfo{}
 }
 
-// All returns the names of all kinds, in a new slice.
-func All() []meta.Kind { return Where(func(Kind) bool { return true }) }
+// AllKinds returns the names of all kinds, in a new slice.
+func AllKinds() []Kind { return KindsWhere(func(KindInfo) bool { return true }) }
 
-// Where returns the names of the kinds that match, in a new slice.
-func Where(match func(Kind) bool) []meta.Kind {
-	var names []meta.Kind
+// KindsWhere returns the names of the kinds that match, in a new slice.
+func KindsWhere(match func(KindInfo) bool) []Kind {
+	var names []Kind
 	for i := range table {
 		if match(table[i]) {
 			names = append(names, table[i].Name)
@@ -110,19 +109,19 @@ func Where(match func(Kind) bool) []meta.Kind {
 	return names
 }
 
-// New returns an object that has only apiVersion and kind, or nil for an unknown kind. It also
+// NewObject returns an object that has only apiVersion and kind, or nil for an unknown kind. It also
 // makes Secrets.
-func New(name meta.Kind) meta.Object {
-	if name == meta.KindSecret {
-		return &meta.Secret{APIVersion: meta.SecretAPIVersion, Kind: name}
+func NewObject(name Kind) Object {
+	if name == KindSecret {
+		return &Secret{APIVersion: SecretAPIVersion, Kind: name}
 	}
-	kind := Of(name)
+	kind := InfoOf(name)
 	if kind.shape == nil {
 		return nil
 	}
 	object := kind.shape.empty()
 	parts, _ := kind.shape.parts(object)
-	*parts.APIVersion = meta.APIVersion
+	*parts.APIVersion = APIVersion
 	*parts.Kind = name
 	return object
 }

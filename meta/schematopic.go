@@ -1,0 +1,36 @@
+package meta
+
+import (
+	"errors"
+	"strconv"
+)
+
+// MERGED schematopic describes the topic of the built-in schema registry, for the parts of a broker
+// that create or protect it. While the registry is off it is an ordinary topic.
+
+const (
+	// SchemasTopic is the one that Confluent's registry uses, so that its topic can be mirrored.
+	SchemasTopic = "_schemas"
+	// SchemasBatchBytes holds the largest schema after JSON has escaped each of its bytes. It also fits
+	// into a message between brokers.
+	SchemasBatchBytes = 8 << 20
+	// segmentBytes is small, because compaction leaves the newest segment alone.
+	segmentBytes = 32 << 20
+)
+
+// ErrSchemasTopic begins the refusal of a request that would damage the topic.
+var ErrSchemasTopic = errors.New("the topic " + SchemasTopic + " belongs to the built-in schema registry")
+
+// IsSchemasTopic reports whether a broker keeps its schemas in the topic.
+func IsSchemasTopic(s RegistrySettings, topic string) bool {
+	return topic == SchemasTopic && len(RegistryListeners(s)) > 0
+}
+
+// SchemasTopicConfig returns the settings with which the topic is created. It has one partition.
+func SchemasTopicConfig() map[string]string {
+	return map[string]string{
+		"cleanup.policy":    "compact",
+		"max.message.bytes": strconv.Itoa(SchemasBatchBytes),
+		"segment.bytes":     strconv.Itoa(segmentBytes),
+	}
+}
