@@ -25,7 +25,6 @@ import (
 
 	"kaas/internal/budget"
 	"kaas/internal/clock"
-	"kaas/internal/mirror/topicid"
 	"kaas/logstore"
 	"kaas/logstore/cleaner"
 	"kaas/meta"
@@ -66,7 +65,7 @@ type Options struct {
 // Storage is what a Copier with a source needs once the volume is open.
 type Storage struct {
 	Self report.Site
-	IDs  *topicid.Gate
+	IDs  *TopicIDGate
 }
 
 // Copier is one broker's part of mirroring.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/mirror/topicid"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -26,9 +25,9 @@ func (s *syncer) claimIDs(ctx context.Context, r *round, topics []kmsg.CreateTop
 	if len(topics) == 0 {
 		return nil
 	}
-	claims := make([]*topicid.Claim, len(topics))
+	claims := make([]*TopicIDClaim, len(topics))
 	for i, t := range topics {
-		claims[i] = &topicid.Claim{Topic: t.Topic, Partitions: t.NumPartitions, ID: r.source.topics[t.Topic].TopicID}
+		claims[i] = &TopicIDClaim{Topic: t.Topic, Partitions: t.NumPartitions, ID: r.source.topics[t.Topic].TopicID}
 	}
 	s.storage.Load().IDs.Decide(ctx, claims)
 	ids := map[string]meta.UUID{}

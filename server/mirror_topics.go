@@ -7,7 +7,6 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/base/absence"
-	"kaas/internal/mirror/topicid"
 	"kaas/logstore/checkpoint"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -22,17 +21,17 @@ func (s *Server) mirrorStorage() (mirror.Storage, error) {
 	}
 	fsys, _ := s.store.TrashDir()
 	home := s.store.Known().Home()
-	gate := &topicid.Gate{Logger: s.logger, Bucket: topicid.Bucket{Notes: absence.At(fsys, home)}}
+	gate := &mirror.TopicIDGate{Logger: s.logger, Bucket: mirror.Bucket{Notes: absence.At(fsys, home)}}
 	if s.bucket != nil {
 		gate.Bucket.Committed, gate.Bucket.Flush = s.committedCut, s.flushCut
 	}
 	self := report.Site{Cluster: s.store.ClusterID()}
 	switch mode := s.mode.(type) {
 	case *clusterMode:
-		gate.Volume = topicid.Shared{Log: s.incarnation.log}
+		gate.Volume = mirror.SharedVolume{Log: s.incarnation.log}
 		self.Volume = s.incarnation.pool.Home().ID
 	case *standaloneMode:
-		gate.Volume = topicid.Standalone{Resources: mode.files, Logs: s.store, Trash: s.trash}
+		gate.Volume = mirror.StandaloneVolume{Resources: mode.files, Logs: s.store, Trash: s.trash}
 		properties, _, err := checkpoint.ReadMeta(fsys, home)
 		if err != nil {
 			return mirror.Storage{}, err

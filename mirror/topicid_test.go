@@ -1,4 +1,4 @@
-package topicid
+package mirror
 
 import (
 	"context"
@@ -26,17 +26,17 @@ type fixedLog struct {
 func (l fixedLog) Current() *assignment.State { return l.state }
 
 // newGate is that of a cluster which has had this topic, or none for nil.
-func newGate(t *testing.T, earlier *assignment.Topic) *Gate {
+func newGate(t *testing.T, earlier *assignment.Topic) *TopicIDGate {
 	state := &assignment.State{Topics: map[meta.UUID]*assignment.Topic{sourceID: earlier}}
 	notes := absence.At(vfs.OS, t.TempDir())
 	testutil.Must(t, os.Mkdir(notes.Dir, 0o755))
-	return &Gate{Volume: Shared{fixedLog{state: state}}, Bucket: Bucket{Notes: notes}, Logger: slog.New(slog.DiscardHandler)}
+	return &TopicIDGate{Volume: SharedVolume{fixedLog{state: state}}, Bucket: Bucket{Notes: notes}, Logger: slog.New(slog.DiscardHandler)}
 }
 
-func expect(t *testing.T, g *Gate, when, want string) {
+func expect(t *testing.T, g *TopicIDGate, when, want string) {
 	t.Helper()
-	c := &Claim{Topic: "t", Partitions: 1, ID: sourceID}
-	g.Decide(t.Context(), []*Claim{c})
+	c := &TopicIDClaim{Topic: "t", Partitions: 1, ID: sourceID}
+	g.Decide(t.Context(), []*TopicIDClaim{c})
 	got := "keeps"
 	if c.Wait != nil {
 		got = "waits"

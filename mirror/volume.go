@@ -1,4 +1,4 @@
-package topicid
+package mirror
 
 import (
 	"fmt"
@@ -18,14 +18,14 @@ const trashGrace = 5 * time.Second
 
 var errInTrash = fmt.Errorf("%w: the trash has a topic with it", errTaken)
 
-// Standalone is the Volume of a standalone broker.
-type Standalone struct {
+// StandaloneVolume is the Volume of a standalone broker.
+type StandaloneVolume struct {
 	Resources *filestore.Store
 	Logs      *logstore.Store
 	Trash     *trash.Bin
 }
 
-func (s Standalone) check(c *Claim) (used bool, err error) {
+func (s StandaloneVolume) check(c *TopicIDClaim) (used bool, err error) {
 	deleted := s.Resources.TopicDeleted(c.ID)
 	used = deleted || s.Resources.TopicRemoved(c.ID)
 	if s.Trash.Get(c.ID) != nil {
@@ -47,12 +47,12 @@ func (s Standalone) check(c *Claim) (used bool, err error) {
 	return used, s.Logs.FinishDeletions(c.ID)
 }
 
-func (s Standalone) release(ids []meta.UUID) error { return s.Resources.ReleaseTopicIDs(ids) }
+func (s StandaloneVolume) release(ids []meta.UUID) error { return s.Resources.ReleaseTopicIDs(ids) }
 
-// Shared is the Volume of cluster mode.
-type Shared struct{ Log assignment.Log }
+// SharedVolume is the Volume of cluster mode.
+type SharedVolume struct{ Log assignment.Log }
 
-func (s Shared) check(c *Claim) (used bool, err error) {
+func (s SharedVolume) check(c *TopicIDClaim) (used bool, err error) {
 	t := s.Log.Current().Topics[c.ID]
 	switch {
 	case t == nil:
@@ -68,4 +68,4 @@ func (s Shared) check(c *Claim) (used bool, err error) {
 }
 
 // release has nothing to do: a resource with the id of a tombstone starts the topic again, empty.
-func (Shared) release([]meta.UUID) error { return nil }
+func (SharedVolume) release([]meta.UUID) error { return nil }

@@ -1,4 +1,4 @@
-package topicid
+package mirror
 
 import (
 	"context"

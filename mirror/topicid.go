@@ -1,9 +1,4 @@
-// Package topicid decides whether a new copy may have the topic id that it has at the source.
-//
-// Everything else in kaas takes an id for one topic's records: the trash, the notes of deletions,
-// the commit journal and the bucket. So an id that this cluster has had is given out again only
-// when all of them are done with it. A new id is always safe, and only costs some clients a restart.
-package topicid
+package mirror
 
 import (
 	"context"
@@ -16,6 +11,12 @@ import (
 	"kaas/meta"
 )
 
+// MERGED topicid decides whether a new copy may have the topic id that it has at the source.
+//
+// Everything else in kaas takes an id for one topic's records: the trash, the notes of deletions,
+// the commit journal and the bucket. So an id that this cluster has had is given out again only
+// when all of them are done with it. A new id is always safe, and only costs some clients a restart.
+
 // patience is how long a copy waits for its id before it takes a new one.
 const patience = time.Minute
 
@@ -24,8 +25,8 @@ var errTaken = errors.New("the id is taken")
 
 var errBeingDeleted = errors.New("the earlier topic with its id is still being deleted")
 
-// Claim asks for the id of one new copy.
-type Claim struct {
+// TopicIDClaim asks for the id of one new copy.
+type TopicIDClaim struct {
 	Topic      string
 	Partitions int32
 	// ID is the source's. Decide sets it to zero if the copy must get a new one.
@@ -38,13 +39,13 @@ type Claim struct {
 type Volume interface {
 	// check returns an error while something is left of an earlier topic with the id. used says
 	// that there was one.
-	check(*Claim) (used bool, err error)
+	check(*TopicIDClaim) (used bool, err error)
 	// release lets new resources have ids that have passed check.
 	release([]meta.UUID) error
 }
 
-// Gate decides about claims. One goroutine at a time may use it.
-type Gate struct {
+// TopicIDGate decides about claims. One goroutine at a time may use it.
+type TopicIDGate struct {
 	Volume Volume
 	Bucket Bucket
 	Logger *slog.Logger
@@ -60,7 +61,7 @@ type wait struct {
 }
 
 // Decide fills in the claims.
-func (g *Gate) Decide(ctx context.Context, claims []*Claim) {
+func (g *TopicIDGate) Decide(ctx context.Context, claims []*TopicIDClaim) {
 	if g.waits == nil {
 		g.waits = map[meta.UUID]*wait{}
 	}
@@ -90,7 +91,7 @@ func (g *Gate) Decide(ctx context.Context, claims []*Claim) {
 	}
 }
 
-func (g *Gate) check(c *Claim) error {
+func (g *TopicIDGate) check(c *TopicIDClaim) error {
 	w := g.waits[c.ID]
 	if w == nil {
 		w = &wait{since: time.Now()}
@@ -107,7 +108,7 @@ func (g *Gate) check(c *Claim) error {
 	return g.Bucket.release(c.ID, used, w.volumeFree)
 }
 
-func (g *Gate) settle(c *Claim, releaseErr error) {
+func (g *TopicIDGate) settle(c *TopicIDClaim, releaseErr error) {
 	if c.Wait == nil {
 		c.Wait = releaseErr
 	}
