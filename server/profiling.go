@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"kaas/codec"
-	"kaas/internal/base/apilabel"
 	"kaas/meta/config"
+	"kaas/obs"
 )
 
 // startProfiling begins to push profiles when a Pyroscope server is set. It
@@ -57,11 +57,11 @@ func labelled(enabled bool, apis []codec.API) []codec.API {
 		return apis
 	}
 	for i := range apis {
-		labels, handle := apilabel.New(apis[i].Name), apis[i].Handle
+		labels, handle := obs.NewAPILabel(apis[i].Name), apis[i].Handle
 		apis[i].Handle = func(r *codec.Request) {
 			labels.Begin()
 			handle(r)
-			apilabel.End()
+			obs.EndAPILabel()
 		}
 	}
 	return apis

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"kaas/archive/stores"
-	"kaas/internal/service/profiler"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 	"kaas/obs"
+	"kaas/server/profiling"
 )
 
 func loadConfig(t *testing.T, settings ...string) *config.Broker {
@@ -21,7 +21,7 @@ func loadConfig(t *testing.T, settings ...string) *config.Broker {
 func quietOptions(cfg *config.Broker) Options {
 	return Options{
 		Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar),
-		OpenBucket: stores.OpenWithin, Profiler: profiler.Start,
+		OpenBucket: stores.OpenWithin, Profiler: profiling.Start,
 	}
 }
 

@@ -21,11 +21,11 @@ import (
 	"kaas/cluster/lease"
 	"kaas/cmd/kaas/healthsocket"
 	"kaas/internal/limits"
-	"kaas/internal/service/profiler"
 	"kaas/kube/client"
 	"kaas/meta/config"
 	"kaas/obs"
 	"kaas/server"
+	"kaas/server/profiling"
 )
 
 // signalEcho is how long after the first signal another one counts as the
@@ -124,7 +124,7 @@ or in log.dirs if that is set, which must then hold no data. See docs/in-tests.m
 			options := server.Options{Config: cfg, Logger: logger, LogLevel: level, Version: versionText(), ForceStandalone: mode.standalone}
 			options.Restarted = os.Getenv(restartedVariable) != ""
 			options.OpenBucket = stores.OpenWithin
-			options.Profiler = profiler.Start
+			options.Profiler = profiling.Start
 			client, err := mode.connect(cmd, os.Getenv("MY_POD_NAME"), logger)
 			if err != nil {
 				return err

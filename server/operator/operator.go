@@ -17,7 +17,6 @@ import (
 	"kaas/cluster/lease"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
-	"kaas/internal/service/profiler"
 	"kaas/kube/apistore"
 	"kaas/kube/client"
 	"kaas/kube/prefixes"
@@ -25,6 +24,7 @@ import (
 	"kaas/meta/config"
 	"kaas/obs"
 	"kaas/server"
+	"kaas/server/profiling"
 )
 
 // Options configure an Operator. All fields are required.
@@ -81,7 +81,7 @@ func (o *Operator) Health() *obs.Health { return o.health }
 func (o *Operator) Run(ctx context.Context) error {
 	monitoring, err := server.StartMonitoring(ctx, server.MonitoringOptions{
 		Component: "operator", Config: o.config, Health: o.health, Registry: o.registry, Logger: o.logger, Version: o.version,
-		Profiler: profiler.Start,
+		Profiler: profiling.Start,
 	})
 	if err != nil {
 		return err

@@ -32,13 +32,13 @@ type Options struct {
 // end of the broker.
 const stopTimeout = 3 * time.Second
 
-// Start begins to push. stop pushes what has been collected and ends it, or
+// Push begins to push. stop pushes what has been collected and ends it, or
 // gives up after stopTimeout; then the client's goroutines end with the process.
 //
 // The client would run a full collection before each heap profile; that would
 // stall the data path, so heap profiles are those of the last collection that
 // the runtime made by itself.
-func Start(o Options) (stop func() error, err error) {
+func Push(o Options) (stop func() error, err error) {
 	var types []pyroscope.ProfileType
 	for _, name := range o.Types {
 		types = append(types, pyroscope.ProfileType(name))

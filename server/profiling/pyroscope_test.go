@@ -14,7 +14,6 @@ import (
 
 	"github.com/google/pprof/profile"
 
-	"kaas/internal/base/apilabel"
 	"kaas/obs"
 )
 
@@ -88,7 +87,7 @@ func TestPushedProfilesCanBeParsed(t *testing.T) {
 	r := &receiver{t: t, types: map[string]bool{}, apis: map[string]bool{}}
 	server := httptest.NewServer(r)
 	defer server.Close()
-	stop, err := Start(Options{
+	stop, err := Push(Options{
 		ServerAddress: server.URL, ApplicationName: "kaas", TenantID: "team", User: "alice", Password: "secret",
 		Labels: map[string]string{"pod": "kaas-0", "version": "v1"}, Types: []string{"cpu", "alloc_objects", "alloc_space", "inuse_objects", "inuse_space", "goroutine", "mutex_count", "mutex_duration", "block_count", "block_duration"},
 		UploadInterval: 200 * time.Millisecond, MutexProfileFraction: 1, BlockProfileRateNs: 1, Logger: obs.Discard(),
@@ -96,12 +95,12 @@ func TestPushedProfilesCanBeParsed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	labels, deadline := apilabel.New("Produce"), time.Now().Add(20*time.Second)
+	labels, deadline := obs.NewAPILabel("Produce"), time.Now().Add(20*time.Second)
 	kinds := []string{"samples", "cpu", "alloc_objects", "inuse_space", "goroutine", "contentions", "delay"}
 	for !(r.has(r.apis, "Produce") && r.has(r.types, kinds...)) && time.Now().Before(deadline) {
 		labels.Begin()
 		burn()
-		apilabel.End()
+		obs.EndAPILabel()
 	}
 	if err := stop(); err != nil {
 		t.Error(err)
@@ -131,10 +130,10 @@ func burn() {
 
 // A server that is away costs a line of log and nothing else.
 func TestServerThatIsAway(t *testing.T) {
-	if _, err := Start(Options{ServerAddress: "http://[::1", ApplicationName: "kaas", Types: []string{"goroutine"}, UploadInterval: time.Second, Logger: obs.Discard()}); err == nil {
+	if _, err := Push(Options{ServerAddress: "http://[::1", ApplicationName: "kaas", Types: []string{"goroutine"}, UploadInterval: time.Second, Logger: obs.Discard()}); err == nil {
 		t.Error("an address that is none was taken")
 	}
-	stop, err := Start(Options{ServerAddress: "http://127.0.0.1:1", ApplicationName: "kaas", Types: []string{"goroutine"}, UploadInterval: 100 * time.Millisecond, Logger: obs.Discard()})
+	stop, err := Push(Options{ServerAddress: "http://127.0.0.1:1", ApplicationName: "kaas", Types: []string{"goroutine"}, UploadInterval: 100 * time.Millisecond, Logger: obs.Discard()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,8 +144,8 @@ func TestServerThatIsAway(t *testing.T) {
 }
 
 func TestLabelsAllocateNothing(t *testing.T) {
-	labels := apilabel.New("Fetch")
-	if n := testing.AllocsPerRun(100, func() { labels.Begin(); apilabel.End() }); n != 0 {
+	labels := obs.NewAPILabel("Fetch")
+	if n := testing.AllocsPerRun(100, func() { labels.Begin(); obs.EndAPILabel() }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -1,5 +1,4 @@
-// Package profiler implements server.Profiler with Pyroscope's client.
-package profiler
+package profiling
 
 import (
 	"log/slog"
@@ -7,8 +6,9 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/meta/config"
-	"kaas/server/profiling"
 )
+
+// MERGED profiler implements server.Profiler with Pyroscope's client.
 
 // inUse is set while a broker pushes profiles. A process has only one CPU profiler, and its
 // profiles cover all brokers.
@@ -19,7 +19,7 @@ func Start(c *config.Broker, labels map[string]string, logger *slog.Logger) (sto
 	mutexFraction := int(c.ProfilingMutexProfileFraction)
 	blockRateNs := int(c.ProfilingBlockProfileRateNs)
 	if c.ProfilingPprofEnable {
-		profiling.Contention(mutexFraction, blockRateNs)
+		Contention(mutexFraction, blockRateNs)
 	}
 	if c.ProfilingPyroscopeServerAddress == "" {
 		return func() {}, nil
@@ -29,7 +29,7 @@ func Start(c *config.Broker, labels map[string]string, logger *slog.Logger) (sto
 			"another broker already pushes the profiles of this process")
 		return func() {}, nil
 	}
-	stopPushing, err := profiling.Start(profiling.Options{
+	stopPushing, err := Push(Options{
 		ServerAddress:        c.ProfilingPyroscopeServerAddress,
 		ApplicationName:      c.ProfilingPyroscopeApplicationName,
 		TenantID:             c.ProfilingPyroscopeTenantID,
