@@ -12,7 +12,7 @@ import (
 
 	"kaas/internal/budget"
 	"kaas/internal/contain"
-	"kaas/internal/testkit/liveheap"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -46,7 +46,7 @@ func TestFullShareRefusesAfterAShortWait(t *testing.T) {
 func TestHistoryKeepsWithinTheShare(t *testing.T) {
 	share := budget.New(256 << 20).Console
 	held := budget.NewAllowance(share, budget.ConsoleHistory).Hold()
-	before := liveheap.Bytes()
+	before := testutil.LiveHeapBytes()
 	var s *snapshot
 	for second := range int64(60) {
 		r := reply{answer: answer{Summary: &summary{Topics: map[string]Totals{}}}}
@@ -57,7 +57,7 @@ func TestHistoryKeepsWithinTheShare(t *testing.T) {
 		s = nextSnapshot(s, time.Unix(second, 0), []reply{r})
 		s.fitHistory(&held)
 	}
-	grown := liveheap.Bytes() - before
+	grown := testutil.LiveHeapBytes() - before
 	if used := share.UsedBytes(); grown > used*5/4 || grown < used/2 || used > share.LimitBytes() {
 		t.Errorf("the heap has grown by %d bytes: %+v", grown, share.Usage())
 	}

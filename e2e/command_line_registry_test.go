@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"kaas/e2e/process"
-	"kaas/internal/testkit/registrytest"
+	"kaas/internal/testkit/memregistry"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -43,7 +43,7 @@ func startApicurio(t *testing.T) string {
 	return url
 }
 
-func registerSchema(t *testing.T, url string, s registrytest.Schema) {
+func registerSchema(t *testing.T, url string, s memregistry.Schema) {
 	body, err := json.Marshal(map[string]any{"schema": s.Text, "schemaType": s.Type, "references": s.References})
 	must(t, err)
 	response, err := http.Post(url+"/subjects/"+s.Subject+"/versions", "application/vnd.schemaregistry.v1+json", bytes.NewReader(body))
@@ -58,11 +58,11 @@ func TestCommandLineWithApicurio(t *testing.T) {
 	testutil.Nightly(t, "downloads a schema registry")
 	t.Parallel()
 	url, b := startApicurio(t), startBrokerWithoutDisk(t)
-	refers := func(name, subject string) []registrytest.Reference {
-		return []registrytest.Reference{{Name: name, Subject: subject, Version: 1}}
+	refers := func(name, subject string) []memregistry.Reference {
+		return []memregistry.Reference{{Name: name, Subject: subject, Version: 1}}
 	}
 	const draft = `{"$schema":"http://json-schema.org/draft-07/schema#",` // Apicurio recognizes JSON Schema by it
-	for _, s := range []registrytest.Schema{
+	for _, s := range []memregistry.Schema{
 		{Subject: "place", Type: "AVRO", Text: `{"type":"record","name":"Place","namespace":"shop","fields":[{"name":"city","type":"string"}]}`},
 		{Subject: "avro", Type: "AVRO", References: refers("shop.Place", "place"),
 			Text: `{"type":"record","name":"Order","namespace":"shop","fields":[{"name":"id","type":"int"},{"name":"to","type":["null","Place"]}]}`},

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/internal/testkit/harness"
-	"kaas/internal/testkit/registrytest"
+	"kaas/internal/testkit/memregistry"
 )
 
 func commandLineSearch(c commandLine, b *harness.Broker) {
@@ -58,10 +58,10 @@ func commandLineSearch(c commandLine, b *harness.Broker) {
 }
 
 func commandLineSchemas(c commandLine, _ *harness.Broker) {
-	registry := httptest.NewServer(registrytest.Handler("ann:ann-secret",
-		registrytest.Schema{Subject: "avro", Text: `{"type":"record","name":"O","fields":[{"name":"id","type":"long"}]}`},
-		registrytest.Schema{Subject: "proto", Type: "PROTOBUF", Text: `syntax = "proto3"; message O { int64 id = 1; }`},
-		registrytest.Schema{Subject: "json", Type: "JSON", Text: `{"required":["id"]}`}))
+	registry := httptest.NewServer(memregistry.Handler("ann:ann-secret",
+		memregistry.Schema{Subject: "avro", Text: `{"type":"record","name":"O","fields":[{"name":"id","type":"long"}]}`},
+		memregistry.Schema{Subject: "proto", Type: "PROTOBUF", Text: `syntax = "proto3"; message O { int64 id = 1; }`},
+		memregistry.Schema{Subject: "json", Type: "JSON", Text: `{"required":["id"]}`}))
 	defer registry.Close()
 	wrong := " -X schema.registry.url=" + registry.URL
 	known := wrong + " -X basic.auth.user.info=ann:ann-secret"

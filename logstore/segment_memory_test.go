@@ -14,7 +14,6 @@ import (
 
 	"kaas/internal/budget"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
@@ -160,7 +159,7 @@ func TestSegmentEstimateCoversTheHeap(t *testing.T) {
 	grow := func() int64 {
 		putSpaced(t, p, count, "v")
 		succeed(t, checkpointer.WriteSeals(&p.Log))
-		return liveheap.Bytes()
+		return testutil.LiveHeapBytes()
 	}
 	before := grow()
 	each := (grow() - before) / count

@@ -14,7 +14,6 @@ import (
 
 	"kaas/internal/budget"
 	"kaas/internal/limits"
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/memregistry"
 	"kaas/internal/testkit/testutil"
 	"kaas/registry"
@@ -78,7 +77,7 @@ func TestWaitingRegistrationsHoldOnlyWhatIsCounted(t *testing.T) {
 					return nil
 				},
 			}})
-			before := liveheap.Bytes()
+			before := testutil.LiveHeapBytes()
 			var all sync.WaitGroup
 			for n := range clients {
 				all.Go(func() {
@@ -92,7 +91,7 @@ func TestWaitingRegistrationsHoldOnlyWhatIsCounted(t *testing.T) {
 				})
 			}
 			synctest.Wait()
-			grown, counted := liveheap.Bytes()-before, share.UsedBytes()
+			grown, counted := testutil.LiveHeapBytes()-before, share.UsedBytes()
 			if grown > counted*3/2+1<<20 || counted > share.LimitBytes() {
 				t.Errorf("%s: the heap has grown by %d bytes: %+v", c.schemaType, grown, share.Usage())
 			}

@@ -17,7 +17,6 @@ import (
 
 	"kaas/internal/budget"
 	"kaas/internal/parallel"
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/meta/capacity"
@@ -280,11 +279,11 @@ func (b crowdedBroker) writeToAll() {
 // restingHeapBytes is the least of several samples. A reconciler still works after a request's
 // response, and the periodic scan of the manifests may run at any time.
 func restingHeapBytes() int64 {
-	least := liveheap.Bytes()
+	least := testutil.LiveHeapBytes()
 	ticks := time.Tick(100 * time.Millisecond)
 	for range 8 {
 		<-ticks
-		least = min(least, liveheap.Bytes())
+		least = min(least, testutil.LiveHeapBytes())
 	}
 	return least
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kaas/internal/testkit/registrytest"
+	"kaas/internal/testkit/memregistry"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -168,8 +168,8 @@ func TestConsolePagesAcrossCompactedOffsets(t *testing.T) {
 
 func TestConsoleDecodesMessages(t *testing.T) {
 	t.Parallel()
-	registry := httptest.NewServer(registrytest.Handler("kaas:secret",
-		registrytest.Schema{Subject: "orders-value", Text: `{"type":"record","name":"Order","fields":[{"name":"amount","type":"long"}]}`}))
+	registry := httptest.NewServer(memregistry.Handler("kaas:secret",
+		memregistry.Schema{Subject: "orders-value", Text: `{"type":"record","name":"Order","fields":[{"name":"amount","type":"long"}]}`}))
 	defer registry.Close()
 	c := startIn(t, t.TempDir(), append(browsing, "schema.registry.url="+registry.URL, "schema.registry.basic.auth.user.info=kaas:secret")...)
 	c.fill("orders", 0, nil)

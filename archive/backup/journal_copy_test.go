@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
@@ -25,7 +24,7 @@ func TestFollowedJournalStaysOutOfTheHeap(t *testing.T) {
 		follower := newJournalFollower(cacheDir, slog.New(slog.NewTextHandler(&logged, nil)))
 		content := func(i int64) []byte { return bytes.Repeat([]byte{byte(i)}, entryBytes) }
 
-		before := liveheap.Bytes()
+		before := testutil.LiveHeapBytes()
 		for i := range int64(90) {
 			if i == 30 || i == 60 { // the second turn overwrites the first half
 				j.Turn()
@@ -39,7 +38,7 @@ func TestFollowedJournalStaysOutOfTheHeap(t *testing.T) {
 				return vfs.OS.OpenFile(filepath.Join(dir, name), vfs.ReadOnly)
 			}))
 		}
-		grown := liveheap.Bytes() - before
+		grown := testutil.LiveHeapBytes() - before
 		if warned := strings.Contains(logged.String(), "object.storage.cache.dir"); warned == usable || usable && grown > halfBytes/2 {
 			t.Errorf("in %s the heap has grown by %d bytes: %s", cacheDir, grown, &logged)
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
@@ -195,7 +194,7 @@ func TestLocalJournalKeepsOnlyWhatTheFilesLack(t *testing.T) {
 	const halfBytes, entryBytes = 12 << 20, 100_000
 	b := newBuffering(t, halfBytes, "t-0")
 	j := newLocalJournal(vfs.OS, b.data, nil)
-	before := liveheap.Bytes()
+	before := testutil.LiveHeapBytes()
 	for i := range int64(100) {
 		b.commit("t-0", make([]byte, entryBytes), i+1)
 		if i >= 50 { // the first poll finds written entries, and each poll one that is written later
@@ -204,7 +203,7 @@ func TestLocalJournalKeepsOnlyWhatTheFilesLack(t *testing.T) {
 		}
 		b.flush("t-0")
 	}
-	if grown := liveheap.Bytes() - before; grown > 2<<20 {
+	if grown := testutil.LiveHeapBytes() - before; grown > 2<<20 {
 		t.Errorf("the heap has grown by %d bytes", grown)
 	}
 	testutil.Must(t, j.poll()) // keeps it reachable

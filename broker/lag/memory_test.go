@@ -7,7 +7,7 @@ import (
 
 	"kaas/internal/budget"
 	"kaas/internal/contain"
-	"kaas/internal/testkit/liveheap"
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
 )
@@ -17,11 +17,11 @@ func TestHeadersKeepWithinTheShare(t *testing.T) {
 	r := NewReader(nil, nil, nil).Within(share)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	before := liveheap.Bytes()
+	before := testutil.LiveHeapBytes()
 	for offset := range int64(2 * lagReads) {
 		r.remember(Position{Offset: offset}, search{})
 	}
-	grown, u := liveheap.Bytes()-before, share.Usage()
+	grown, u := testutil.LiveHeapBytes()-before, share.Usage()
 	if grown > u.UsedBytes*5/4 || grown < u.UsedBytes/2 || u.UsedBytes > u.LimitBytes {
 		t.Errorf("the heap has grown by %d bytes: %+v", grown, u)
 	}

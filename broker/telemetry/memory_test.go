@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/budget"
-	"kaas/internal/testkit/liveheap"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 
@@ -22,11 +22,11 @@ func TestClientMetricsKeepWithinTheShare(t *testing.T) {
 		for i := range series {
 			metrics = append(metrics, gauge(fmt.Sprint("app.consumer.fetch.manager.", i), 1, "topic", "orders"))
 		}
-		before := liveheap.Bytes()
+		before := testutil.LiveHeapBytes()
 		for range 20_000 / (series + 2) {
 			f.send(f.get(meta.UUID{}, nil), kmsg.PushTelemetryRequest{Metrics: metricsData(metrics...)}, nil)
 		}
-		grown, u := liveheap.Bytes()-before, share.Usage()
+		grown, u := testutil.LiveHeapBytes()-before, share.Usage()
 		if grown > u.UsedBytes*5/4 || grown < u.UsedBytes/2 || u.UsedBytes > u.LimitBytes || u.Refusals+u.Evictions == 0 {
 			t.Errorf("%d series each: the heap has grown by %d bytes: %+v", series, grown, u)
 		}

@@ -10,7 +10,6 @@ import (
 	"kaas/coord/coordtest"
 	"kaas/coord/share"
 	"kaas/internal/budget"
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 
@@ -229,12 +228,12 @@ func TestEstimatesMatchTheHeap(t *testing.T) {
 			w := newBudgetWorld(t, 1<<30)
 			w.log = &forgetfulLog{Log: coordtest.NewLog()}
 			w.load(1 << 30)
-			before, n := liveheap.Bytes(), int64(0)
+			before, n := testutil.LiveHeapBytes(), int64(0)
 			for ; w.share.UsedBytes() < 1<<20; n++ {
 				w.want(add(w, int(n)), 0)
 			}
 			for _, state := range []string{"in use", "idle"} {
-				heap, counted := liveheap.Bytes()-before, w.share.UsedBytes()
+				heap, counted := testutil.LiveHeapBytes()-before, w.share.UsedBytes()
 				t.Logf("%s: each takes %d bytes and counts as %d", state, heap/n, counted/n)
 				if heap > counted*11/10+slackBytes || counted > heap*3/2+slackBytes {
 					t.Errorf("%s: %d bytes are counted, and the heap has %d", state, counted, heap)

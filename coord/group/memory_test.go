@@ -6,7 +6,6 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 
@@ -58,11 +57,11 @@ func TestAbandonedGroupsReturnTheirMemory(t *testing.T) {
 			turn()
 		}
 	}
-	before := liveheap.Bytes()
+	before := testutil.LiveHeapBytes()
 	for range 2 {
 		round()
 	}
-	if grown := liveheap.Bytes() - before; grown > 256<<10 {
+	if grown := testutil.LiveHeapBytes() - before; grown > 256<<10 {
 		t.Errorf("the heap has grown by %d bytes after 20,000 abandoned groups", grown)
 	}
 	if steps.Parked() != 0 {

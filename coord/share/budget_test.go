@@ -10,7 +10,6 @@ import (
 	"kaas/coord"
 	"kaas/coord/coordtest"
 	"kaas/internal/budget"
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -43,12 +42,12 @@ func TestFullShareRefusesOnlyNewSharePartitions(t *testing.T) {
 		}
 	}
 
-	counted, heap := share.UsedBytes(), liveheap.Bytes()
+	counted, heap := share.UsedBytes(), testutil.LiveHeapBytes()
 	for partition := range n + 1 {
 		key := appendKey(nil, snapshotRecord, Key{Group: "workers", Partition: partition})
 		testutil.Must(t, steps.Machine.Replay(&coord.Record{Key: key}))
 	}
-	heap -= liveheap.Bytes()
+	heap -= testutil.LiveHeapBytes()
 	runtime.KeepAlive(steps)
 	if heap > counted*11/10 || counted > heap*3/2 || share.UsedBytes() != 0 {
 		t.Errorf("deletions freed %d bytes; %d were counted, and %d still are", heap, counted, share.UsedBytes())

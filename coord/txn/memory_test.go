@@ -9,7 +9,6 @@ import (
 	"kaas/coord"
 	"kaas/coord/coordtest"
 	"kaas/internal/budget"
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -90,10 +89,10 @@ func TestEstimatesMatchTheHeap(t *testing.T) {
 				s.commit(n)
 			}
 		}
-		counted, heap := s.share.UsedBytes(), liveheap.Bytes()
+		counted, heap := s.share.UsedBytes(), testutil.LiveHeapBytes()
 		s.End(coord.ErrNotCoordinator)
 		s.Steps, s.markers = nil, nil
-		heap -= liveheap.Bytes()
+		heap -= testutil.LiveHeapBytes()
 		runtime.KeepAlive(log)
 		t.Logf("an id with %d partitions takes %d bytes and counts as %d", partitions, heap/n, counted/n)
 		if heap > counted*11/10 || counted > heap*3/2 || s.share.UsedBytes() != 0 {

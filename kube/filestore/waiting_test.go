@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"kaas/internal/budget"
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 	"kaas/meta/capacity"
@@ -164,9 +163,9 @@ func TestWaitingManifestsTakeLittleMemory(t *testing.T) {
 	for _, kind := range kinds {
 		write(t, filepath.Join(dir, string(kind)+".yaml"), bareManifests(kind, names.String()))
 	}
-	before := liveheap.Bytes()
+	before := testutil.LiveHeapBytes()
 	openTight(t, dir, 1)
-	if bytes := (liveheap.Bytes() - before) / int64(each*len(kinds)); bytes > 120 {
+	if bytes := (testutil.LiveHeapBytes() - before) / int64(each*len(kinds)); bytes > 120 {
 		t.Errorf("a waiting manifest takes %d bytes", bytes)
 	}
 }

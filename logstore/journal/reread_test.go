@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"kaas/internal/budget"
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 )
@@ -33,10 +32,10 @@ func TestSealedJournalStaysWithinItsMemory(t *testing.T) {
 	testutil.Must(t, err)
 
 	share := budget.NewShare("", 1<<20)
-	before := liveheap.Bytes()
+	before := testutil.LiveHeapBytes()
 	c, err := ReadSealed(vfs.OS, disk(t), path, listed, share) // the cache knows no journal
 	testutil.Must(t, err)
-	entryBytes := (liveheap.Bytes() - before - share.UsedBytes()) / (blocks * partitions)
+	entryBytes := (testutil.LiveHeapBytes() - before - share.UsedBytes()) / (blocks * partitions)
 	t.Logf("%d bytes for each entry", entryBytes)
 	if entryBytes > 20 || share.FreeBytes() != 0 {
 		t.Errorf("%d bytes for each entry, beside %+v", entryBytes, share.Usage())

@@ -5,14 +5,14 @@ import (
 	"runtime"
 	"testing"
 
-	"kaas/internal/testkit/liveheap"
+	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
 
 func TestHistoryOfOneResourceStaysSmall(t *testing.T) {
 	for _, keys := range []int{0, 1, 30} {
 		var history History
-		before := liveheap.Bytes()
+		before := testutil.LiveHeapBytes()
 		for i := range 8000 {
 			topic := meta.NewKafkaTopic("t")
 			topic.Spec.Config, topic.Status.Config = map[string]any{}, map[string]string{}
@@ -21,7 +21,7 @@ func TestHistoryOfOneResourceStaysSmall(t *testing.T) {
 			}
 			history.Add(meta.Event{Type: meta.Modified, Object: topic}, 1)
 		}
-		if bytes := liveheap.Bytes() - before; bytes > historyBytes*5/4 {
+		if bytes := testutil.LiveHeapBytes() - before; bytes > historyBytes*5/4 {
 			t.Errorf("versions with %d keys take %d bytes", keys, bytes)
 		}
 		runtime.KeepAlive(history)

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"kaas/internal/budget"
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/memregistry"
 	"kaas/internal/testkit/pipehttp"
 	"kaas/internal/testkit/testutil"
@@ -143,14 +142,14 @@ func TestSlowReadersShareTheirText(t *testing.T) {
 			get("/subjects/s0/versions/1/schema?format=resolved"), post("/subjects/large", large),
 		} {
 			want := s.answers(request, 0)
-			before := liveheap.Bytes()
+			before := testutil.LiveHeapBytes()
 			var readers []net.Conn
 			for range 20 {
 				readers = append(readers, s.Send(request))
 				synctest.Wait()
 			}
 			time.Sleep(10 * transfer.Patience)
-			if grown := liveheap.Bytes() - before; grown > 4<<20 {
+			if grown := testutil.LiveHeapBytes() - before; grown > 4<<20 {
 				t.Errorf("%.50q: the heap has grown by %d bytes", request, grown)
 			}
 			for _, conn := range readers {
@@ -167,12 +166,12 @@ func TestSlowReadersOfManySchemasDelayNobodyForLong(t *testing.T) {
 		const count = 20
 		s.answers(post("/subjects/large/versions", documented(strings.Repeat(`"`, 300_000))), 0)
 		s.referTo(count + 1)
-		before := liveheap.Bytes()
+		before := testutil.LiveHeapBytes()
 		for n := range count {
 			s.Send(get(fmt.Sprintf("/schemas/ids/%d?format=resolved", 2+n)))
 		}
 		synctest.Wait()
-		if grown := liveheap.Bytes() - before; grown > 16<<20 || grown > s.share.UsedBytes()+2<<20 {
+		if grown := testutil.LiveHeapBytes() - before; grown > 16<<20 || grown > s.share.UsedBytes()+2<<20 {
 			t.Errorf("the heap has grown by %d bytes: %+v", grown, s.share.Usage())
 		}
 		s.answers(get("/schemas/ids/1?format=resolved"), 0)

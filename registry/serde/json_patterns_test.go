@@ -6,13 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/testutil"
 )
 
 // Go's engine would take 3 MB for each of these patterns.
 func TestManyCountedRepetitionsTakeBoundedMemory(t *testing.T) {
-	before := liveheap.Bytes()
+	before := testutil.LiveHeapBytes()
 	v := &jsonValidator{}
 	var patterns []interface{ MatchString(string) bool }
 	for i := range 200 {
@@ -20,7 +19,7 @@ func TestManyCountedRepetitionsTakeBoundedMemory(t *testing.T) {
 		testutil.Must(t, err)
 		patterns = append(patterns, pattern)
 	}
-	if grown := liveheap.Bytes() - before; grown > 64<<20 {
+	if grown := testutil.LiveHeapBytes() - before; grown > 64<<20 {
 		t.Errorf("the patterns take %d bytes", grown)
 	}
 	for _, i := range []int{0, 199} {

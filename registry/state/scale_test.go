@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"kaas/internal/testkit/liveheap"
 	"kaas/internal/testkit/memregistry"
 	"kaas/internal/testkit/testutil"
 	"kaas/registry"
@@ -138,9 +137,9 @@ func TestBytesEstimateTheHeap(t *testing.T) {
 	for _, s := range append(shapes(), pairs) {
 		for _, members := range []string{"", contract} {
 			all := s.records(2000, members)
-			before := liveheap.Bytes()
+			before := testutil.LiveHeapBytes()
 			image := replay(t, all)
-			heap := liveheap.Bytes() - before
+			heap := testutil.LiveHeapBytes() - before
 			t.Logf("%s: %d bytes for a version, estimated %d", s.name, heap/2000, image.Bytes()/2000)
 			if image.Bytes() < heap || image.Bytes() > 2*heap {
 				t.Errorf("%s: the estimate is %d bytes, and the heap %d", s.name, image.Bytes(), heap)

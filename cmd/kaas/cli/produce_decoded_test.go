@@ -6,16 +6,16 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/testkit/registrytest"
+	"kaas/internal/testkit/memregistry"
 	"kaas/internal/testkit/testutil"
 	"kaas/registry/serde"
 )
 
 func TestEditedDecodedValueIsNeverIgnoredInSilence(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(registrytest.Handler("", registrytest.Schema{Text: `"int"`},
-		registrytest.Schema{Type: "PROTOBUF", Text: `syntax = "proto3"; message A { A a = 1; } message B {}`},
-		registrytest.Schema{Text: `"string"`}))
+	server := httptest.NewServer(memregistry.Handler("", memregistry.Schema{Text: `"int"`},
+		memregistry.Schema{Type: "PROTOBUF", Text: `syntax = "proto3"; message A { A a = 1; } message B {}`},
+		memregistry.Schema{Text: `"string"`}))
 	defer server.Close()
 	const id, seven = `\u0000\u0000\u0000\u0000\u0001`, `"\u0000\u0000\u0000\u0000\u0001\u000e"`
 	const inHeader = `"value":"\u000e","headers":[{"key":"__value_schema_id","value":"` + id + `"}]`

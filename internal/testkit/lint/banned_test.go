@@ -27,7 +27,7 @@ var bans = []ban{
 	{pkg: "kaas/logstore/partition", calls: []string{"ForTests"},
 		why: "ForTests is for tests; change a log through a locallog.Edit"},
 	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd", "codec/guard.go",
-		"server/memory.go", "internal/bufpool/huge.go", "internal/testkit/liveheap"},
+		"server/memory.go", "internal/bufpool/huge.go", "internal/testkit/testutil"},
 		why: "a full collection stalls the data path"},
 }
 

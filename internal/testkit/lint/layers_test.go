@@ -123,7 +123,7 @@ var rules = []rule{
 	{
 		why: "what judges a broker from outside shares no broker code, so it cannot share a bug",
 		from: union(drivers, dirs("internal/testkit/testutil", "internal/testkit/kubeenv",
-			"internal/testkit/s3env", "internal/testkit/registrytest", "internal/testkit/harness")),
+			"internal/testkit/s3env", "internal/testkit/memregistry", "internal/testkit/harness")),
 		to:      product.without(base, dirs("internal/flags", "auth/clientconfig")),
 		refuses: [2]string{"kaas/e2e/faults/history", "kaas/codec/batch"},
 	},

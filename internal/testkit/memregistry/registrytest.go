@@ -1,5 +1,4 @@
-// Package registrytest is a schema registry for tests. It follows the documented API of Confluent's, and only reads.
-package registrytest
+package memregistry
 
 import (
 	"encoding/json"
@@ -8,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 )
+
+// MERGED registrytest is a schema registry for tests. It follows the documented API of Confluent's, and only reads.
 
 // Schema has the id of its position in the registry, from 1, and is version 1 of its subject.
 type Schema struct {
