@@ -108,7 +108,7 @@ func (g *goroutineShare) identify(stack []string) {
 			g.name = function[strings.LastIndexByte(function, '/')+1:]
 		}
 		switch {
-		case strings.HasPrefix(function, "kaas/logstore/groupcommit"),
+		case strings.HasPrefix(function, "kaas/logstore/commit"),
 			strings.HasPrefix(function, "kaas/logstore/commit"):
 			g.stage = commitStage
 		case strings.HasPrefix(function, "kaas/internal/storage/tail"):

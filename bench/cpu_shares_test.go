@@ -8,7 +8,7 @@ import (
 
 func TestSharesOfGoroutines(t *testing.T) {
 	t.Parallel()
-	const round, writer = "kaas/logstore/groupcommit.(*Committer).run", "kaas/internal/storage/tail.(*Writer).run"
+	const round, writer = "kaas/logstore/commit.(*Committer).run", "kaas/internal/storage/tail.(*Writer).run"
 	var samples []cpuSample
 	add := func(count int, goroutine uint64, stack ...string) {
 		samples = append(samples, slices.Repeat([]cpuSample{{Goroutine: goroutine, Stack: stack}}, count)...)

@@ -8,7 +8,6 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore/cleaner"
 	"kaas/logstore/commit"
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/index"
 	"kaas/logstore/logconfig"
 	"kaas/logstore/partition"
@@ -84,7 +83,7 @@ type (
 	Checked         = validate.Checked
 	AppendOptions   = partition.AppendOptions
 	AppendResult    = partition.AppendResult
-	Waiter          = groupcommit.Waiter
+	Waiter          = commit.Waiter
 	Isolation       = partition.Isolation
 	ReadRequest     = partition.ReadRequest
 	Slice           = segment.Slice

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
+	"kaas/logstore/commit"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 )
@@ -100,7 +100,7 @@ func exploreRetry(t *testing.T, x *explorer) {
 
 func exploreLargeBatches(t *testing.T, x *explorer) {
 	a, _ := newLedger(t, x)
-	for _, paddingBytes := range []int{5 << 10, smallJournal, policy.MaxEntryBytes} {
+	for _, paddingBytes := range []int{5 << 10, smallJournal, commit.MaxEntryBytes} {
 		a.produce(1)
 		a.inOneRound(func() {
 			a.send(a.record(batch.Builder{}, paddingBytes), acksAll)

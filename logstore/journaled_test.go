@@ -14,7 +14,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
@@ -57,7 +56,7 @@ func TestNoLockIsHeldAcrossACommit(t *testing.T) {
 			const partitions, rounds = 20, 5
 			value := "v"
 			if direct {
-				value = strings.Repeat("v", policy.MaxEntryBytes)
+				value = strings.Repeat("v", commit.MaxEntryBytes)
 			}
 			var parts []*Partition
 			for i := range partitions {
@@ -473,7 +472,7 @@ func TestStreamsStayOutOfTheJournal(t *testing.T) {
 	t.Parallel()
 	p := journaled(t, nil).partition("a")
 	for range 5 {
-		put(t, p, records(strings.Repeat("v", 3*policy.MaxEntryBytes)))
+		put(t, p, records(strings.Repeat("v", 3*commit.MaxEntryBytes)))
 	}
 	if put(t, p, records("small")); p.Synced() != p.LogEndOffset() {
 		t.Errorf("its files have %d of %d records", p.Synced(), p.LogEndOffset())

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"kaas/internal/clock"
-	"kaas/internal/storage/policy"
 	"kaas/internal/storage/tail"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -93,13 +92,13 @@ func (s *Store) SeveralVolumes() bool { return s.segments.SeveralVolumes() }
 func (s *Store) OnNetwork() bool { return s.segments.Network() }
 
 // VolumeLimit says what holds a volume's load back: "none", "bytes" or "operations".
-type VolumeLimit = policy.Limit
+type VolumeLimit = commit.Limit
 
 // The limits of a volume.
 const (
-	VolumeNotLimited          = policy.NotLimited
-	VolumeLimitedByBytes      = policy.LimitedByBytes
-	VolumeLimitedByOperations = policy.LimitedByOperations
+	VolumeNotLimited          = commit.NotLimited
+	VolumeLimitedByBytes      = commit.LimitedByBytes
+	VolumeLimitedByOperations = commit.LimitedByOperations
 )
 
 // VolumeLoad is what the commit pipeline of a log directory has measured.

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
@@ -74,7 +73,7 @@ func TestBusyLogIsWrittenOutInSlicesWithoutASync(t *testing.T) {
 	h.s.committer.Wait()
 	awaitWriteBack(t, p.logDir().Commits)
 	ops, order := seen.take()
-	if order != "w" || ops[0].Offset != 0 || int64(ops[0].Len) != (policy.Estimate{}).SliceBytes() {
+	if order != "w" || ops[0].Offset != 0 || int64(ops[0].Len) != (commit.Estimate{}).SliceBytes() {
 		t.Errorf("after 400 KB: %+v", ops)
 	}
 	if p.Synced() != 0 {
@@ -118,8 +117,8 @@ func TestWaveTakesAllWaitingLogs(t *testing.T) {
 		}
 		return seen.note(op)
 	}, inWaves, unmeasured)
-	load := newCommitted(t, h, 5, policy.MaxEntryBytes)
-	_, err := h.partition("first").AppendRecords(records(strings.Repeat("v", policy.MaxEntryBytes)), AppendOptions{})
+	load := newCommitted(t, h, 5, commit.MaxEntryBytes)
+	_, err := h.partition("first").AppendRecords(records(strings.Repeat("v", commit.MaxEntryBytes)), AppendOptions{})
 	succeed(t, err)
 	<-began
 	load.appendAll(t)
@@ -138,7 +137,7 @@ func TestFailedWriteOutIsAFailedSync(t *testing.T) {
 	for name, fail := range map[string]func(*testing.T, *Partition){
 		"write-back": func(_ *testing.T, p *Partition) { p.logDir().Commits.WriteBack() },
 		"wave": func(t *testing.T, p *Partition) {
-			r, err := p.AppendRecords(records(strings.Repeat("v", policy.MaxEntryBytes)), AppendOptions{})
+			r, err := p.AppendRecords(records(strings.Repeat("v", commit.MaxEntryBytes)), AppendOptions{})
 			succeed(t, err)
 			done := make(chan error, 1)
 			p.WhenCommitted(r.Waiter(func(err error) { done <- err }))

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/commit"
 	"kaas/logstore/layout"
 )
 
@@ -103,7 +103,7 @@ func TestBatchOfAFailedCommitIsDurableIfAStartKeepsIt(t *testing.T) {
 	p := d.partition("a")
 	put(t, p, records("in the journal"))
 	p.Files().Sync()
-	large := strings.Repeat("v", policy.MaxEntryBytes)
+	large := strings.Repeat("v", commit.MaxEntryBytes)
 	d.failSync(layout.LogSuffix, func() {
 		_, err := p.AppendRecords(produced(7, 0, 0, false, large), AppendOptions{})
 		succeed(t, err)
@@ -202,7 +202,7 @@ func TestWholeSyncsMakeNoSyncInTwoSteps(t *testing.T) {
 			return nil
 		}, inWaves, func(o *Options) { o.WholeSyncs = whole })
 		p := h.partition("a")
-		put(t, p, records(strings.Repeat("v", policy.MaxEntryBytes)))
+		put(t, p, records(strings.Repeat("v", commit.MaxEntryBytes)))
 		put(t, h.partition("b"), records(severalBlocks))
 		h.s.checkpoint()
 		if split.Load() == whole {

@@ -18,7 +18,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -93,7 +92,7 @@ func behindFence(t *testing.T, timers bool, change ...func(*Options)) (*harness,
 
 func TestCommitReadsTheFenceAfterItsWrite(t *testing.T) {
 	t.Parallel()
-	for name, value := range map[string]string{"journal": "v", "direct": strings.Repeat("v", policy.MaxEntryBytes)} {
+	for name, value := range map[string]string{"journal": "v", "direct": strings.Repeat("v", commit.MaxEntryBytes)} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h, v := behindFence(t, false, func(o *Options) { o.JournalBytes = smallJournal })

@@ -21,7 +21,6 @@ import (
 	"kaas/logstore/commit"
 	"kaas/logstore/compaction"
 	"kaas/logstore/dirmove"
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/healer"
 	"kaas/logstore/janitor"
 	"kaas/logstore/journal"
@@ -47,7 +46,7 @@ const (
 // Counters are things that should be rare; a test asserts zero after plain traffic where that is promised.
 type Counters struct {
 	segment.LookupCounters
-	groupcommit.Counters
+	commit.Counters
 	cleaner.Totals
 	partition.ValidationCounters
 	// Bytes scanned by recoveries, and bytes cut off torn tails.
@@ -71,7 +70,7 @@ type Store struct {
 	dirs      []*logDir
 	logDirs   map[*partition.LogDir]*logDir // immutable after openDirs
 	known     *volume.Known
-	committer *groupcommit.Committer
+	committer *commit.Committer
 	janitor   *janitor.Janitor[*partition.Log]
 	compactor *compaction.Compactor
 	healer    *healer.Healer[*partition.Log]
@@ -187,7 +186,7 @@ func newStore(o Options) (*Store, error) {
 	s.initMemory()
 	s.initShared()
 	s.segments.LimitFiles(min(o.OpenFiles, limits.OpenFiles))
-	s.committer = groupcommit.New(o.FlushWorkers, s.upMs, &s.counters.Counters)
+	s.committer = commit.NewCommitter(o.FlushWorkers, s.upMs, &s.counters.Counters)
 	s.segments.Reclaim.Busy = func() bool { return s.committer.AskedWithin(reclaimBusyMs) }
 	s.janitor = newJanitor(s)
 	s.compactor = newCompactor(s)

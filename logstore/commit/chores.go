@@ -4,7 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/storage/policy"
 	"kaas/internal/vfs"
 )
 
@@ -42,7 +41,7 @@ func (v *Pipeline) Chores(n int, within time.Duration, work func(i int)) {
 		if now > due {
 			batch = lateChoreBatch
 		}
-		rest := min(policy.ChoreRest(now-batchBegan, v.busyLogs()), due-now)
+		rest := min(ChoreRest(now-batchBegan, v.busyLogs()), due-now)
 		if rest > 0 && v.committing() {
 			v.rest(rest)
 		}
@@ -109,7 +108,7 @@ func (c *choreFile) writeInSlices() (err error) {
 	sliceBytes := c.v.meter.estimate().SliceBytes()
 	for at := c.from; at < c.to && err == nil; at += sliceBytes {
 		bytes := min(sliceBytes, c.to-at)
-		err = c.v.meter.measure(policy.Transfer, bytes, func() error { return c.WriteOut(at, at+bytes) })
+		err = c.v.meter.measure(Transfer, bytes, func() error { return c.WriteOut(at, at+bytes) })
 	}
 	return err
 }

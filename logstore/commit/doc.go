@@ -55,7 +55,7 @@
 //
 // # Goroutines and locks
 //
-// Rounds, waves and rolls each have a goroutine of the groupcommit.Committer. The worker (steps 6
+// Rounds, waves and rolls each have a goroutine of the Committer. The worker (steps 6
 // and 7, and the journal's creation and removal) and step 5 have one each while they have work.
 // The round waits for the workers of a block, so its turn covers those that fill and publish.
 //

@@ -3,7 +3,6 @@ package commit
 import (
 	"time"
 
-	"kaas/internal/storage/policy"
 	"kaas/logstore/journal"
 )
 
@@ -58,7 +57,7 @@ func (v *Pipeline) makeSpace() int64 {
 //
 // +checklocks:v.turn
 func (v *Pipeline) leastSpaceBytes() int64 {
-	return min(v.journal.Size(v.journal.Active())/2, 2*policy.MaxEntryBytes)
+	return min(v.journal.Size(v.journal.Active())/2, 2*MaxEntryBytes)
 }
 
 // wantedBytes is the size that the load of the active half asks for.
@@ -66,7 +65,7 @@ func (v *Pipeline) leastSpaceBytes() int64 {
 // +checklocks:v.mu
 func (v *Pipeline) wantedBytes() int64 {
 	logs := len(v.held[v.journal.Active()])
-	return min(policy.HalfBytes(logs, v.active.usedBytes, v.Clock()-v.active.since), v.HalfBytes)
+	return min(HalfBytes(logs, v.active.usedBytes, v.Clock()-v.active.since), v.HalfBytes)
 }
 
 // switchHalves goes on with the other half if nobody needs it. The worker is not busy.
@@ -140,7 +139,7 @@ func (v *Pipeline) free(half int) bool {
 func (v *Pipeline) filled() float64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	usable := v.active.dueBytes - min(v.active.dueBytes/2, 2*policy.MaxEntryBytes)
+	usable := v.active.dueBytes - min(v.active.dueBytes/2, 2*MaxEntryBytes)
 	return float64(v.active.usedBytes) / float64(max(usable, 1))
 }
 
@@ -164,7 +163,7 @@ func (v *Pipeline) growInSteps(half int, wantedBytes int64) error {
 	}
 	grown := size
 	for grown < wantedBytes && !v.stopping.Load() {
-		step, ok := policy.StepOfGrowth(float64(grown)/float64(wantedBytes), v.filled())
+		step, ok := StepOfGrowth(float64(grown)/float64(wantedBytes), v.filled())
 		if !ok {
 			break
 		}
@@ -190,7 +189,7 @@ func (v *Pipeline) growAtOnce(j *journal.Journal, half int, bytes int64) error {
 }
 
 func (v *Pipeline) writeZeros(j *journal.Journal, half int, bytes int64) error {
-	return v.meter.measure(policy.Transfer, bytes, func() error { return j.WriteZeros(half, bytes) })
+	return v.meter.measure(Transfer, bytes, func() error { return j.WriteZeros(half, bytes) })
 }
 
 // reportGrowth has the journal replaced after an error on a network volume, whose client may keep

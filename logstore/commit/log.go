@@ -3,9 +3,7 @@ package commit
 import (
 	"sync/atomic"
 
-	"kaas/internal/storage/policy"
 	"kaas/internal/storage/tail"
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
 	"kaas/logstore/mark"
 	"kaas/logstore/segment"
@@ -74,7 +72,7 @@ type Commit struct {
 
 // Result is the outcome of a commit, which is announced once no lock of the commit is held.
 type Result struct {
-	Waiters *groupcommit.Waiter
+	Waiters *Waiter
 	Moved   bool // a watermark has advanced
 	Err     error
 	// Postponed is why a sync has left records uncommitted: they are buffered, and the volume is full.
@@ -102,12 +100,12 @@ type Member struct {
 	pipeline       atomic.Pointer[Pipeline]
 	meanBatchBytes atomic.Int32
 	early          atomic.Bool // it is queued for early write-back
-	groupcommit.Task
+	Task
 
 	log       Log
-	route     policy.Route // belongs to whoever runs Task
-	postponed bool         // likewise; the last commit in its own files was, so the journal takes the next
-	journalID uint64       // the journal that has entries of the log, or 0; guarded by Pipeline.turn
+	route     Route  // belongs to whoever runs Task
+	postponed bool   // likewise; the last commit in its own files was, so the journal takes the next
+	journalID uint64 // the journal that has entries of the log, or 0; guarded by Pipeline.turn
 }
 
 // Init ties m to its log, before its first Join.
@@ -154,7 +152,7 @@ func (m *Member) WaitingSinceMs() int64 {
 // the producer sends on without waiting for it. The result says whether that woke the goroutine of
 // the rounds. Calls for one log must not be concurrent.
 func (m *Member) Appended(loop, bytes int, pipelined bool) (woke bool) {
-	m.meanBatchBytes.Store(policy.MeanBatchBytes(m.meanBatchBytes.Load(), bytes))
+	m.meanBatchBytes.Store(MeanBatchBytes(m.meanBatchBytes.Load(), bytes))
 	v := m.pipeline.Load()
 	v.spacing.count(loop, bytes)
 	woke = v.Committer.Enqueue(&m.Task)

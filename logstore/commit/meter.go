@@ -3,8 +3,6 @@ package commit
 import (
 	"sync"
 	"time"
-
-	"kaas/internal/storage/policy"
 )
 
 // meter feeds the model of the volume from any goroutine.
@@ -13,23 +11,23 @@ type meter struct {
 
 	mu sync.Mutex
 	// +checklocks:mu
-	model policy.Model
+	model Model
 }
 
-func (m *meter) begin(kind policy.Kind, bytes int64) policy.Op {
+func (m *meter) begin(kind OpKind, bytes int64) Op {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.model.Begin(m.clock(), kind, bytes)
 }
 
-func (m *meter) end(op policy.Op, bytes int64) {
+func (m *meter) end(op Op, bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.model.End(m.clock(), op, bytes)
 }
 
 // measure runs an operation that moves so many bytes unless it fails.
-func (m *meter) measure(kind policy.Kind, bytes int64, run func() error) error {
+func (m *meter) measure(kind OpKind, bytes int64, run func() error) error {
 	op := m.begin(kind, bytes)
 	err := run()
 	if err != nil {
@@ -39,14 +37,14 @@ func (m *meter) measure(kind policy.Kind, bytes int64, run func() error) error {
 	return err
 }
 
-func (m *meter) estimate() policy.Estimate {
+func (m *meter) estimate() Estimate {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.model.Estimate()
 }
 
 // Load returns what is known about the volume and its load. It never waits for the volume.
-func (v *Pipeline) Load() (policy.Estimate, policy.Usage) {
+func (v *Pipeline) Load() (Estimate, Usage) {
 	m := &v.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -3,8 +3,6 @@ package commit
 import (
 	"context"
 	"time"
-
-	"kaas/internal/storage/policy"
 )
 
 const (
@@ -39,5 +37,5 @@ func (v *Pipeline) Read(bytes int64, read func() error) error {
 	if v.enterQueue(slots) {
 		defer v.queue.Release(slots)
 	}
-	return v.meter.measure(policy.Transfer, bytes, read)
+	return v.meter.measure(Transfer, bytes, read)
 }

@@ -10,7 +10,6 @@ import (
 
 	"kaas/internal/storage/tail"
 	"kaas/internal/vfs"
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
 )
 
@@ -20,8 +19,8 @@ type Options struct {
 	Dir       string
 	Logger    *slog.Logger
 	Clock     func() time.Duration // does not jump
-	Committer *groupcommit.Committer
-	Counters  *groupcommit.Counters
+	Committer *Committer
+	Counters  *Counters
 	// Confirm fails if another broker has taken the directory over.
 	Confirm func() error
 	// HalfBytes bounds a half of the journal. With 0 there is no journal.
@@ -40,7 +39,7 @@ type Options struct {
 // Pipeline commits the logs of one log directory. The package comment explains it.
 type Pipeline struct {
 	Options
-	group       *groupcommit.Group
+	group       *Group
 	meter       meter
 	spacing     spacing
 	space       space

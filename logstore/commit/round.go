@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"kaas/internal/storage/policy"
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
 )
 
@@ -13,7 +11,7 @@ import (
 const maxBlockBytes = 2 << 20
 
 // round commits the logs of tasks, or hands them to the workers.
-func (v *Pipeline) round(tasks []*groupcommit.Task) {
+func (v *Pipeline) round(tasks []*Task) {
 	now := v.Clock()
 	v.committedAt.Store(int64(now))
 	v.roundSinceMs.Store(tasks[0].SinceMs.Load())
@@ -25,8 +23,8 @@ func (v *Pipeline) round(tasks []*groupcommit.Task) {
 // round is the state of one call of Pipeline.round. A task that was handed over is nil.
 type round struct {
 	*Pipeline
-	tasks    []*groupcommit.Task
-	estimate policy.Estimate
+	tasks    []*Task
+	estimate Estimate
 }
 
 // run commits the tasks block by block.
@@ -120,7 +118,7 @@ func (r *round) readable(b *block) bool {
 func (r *round) gather(b *block, from int, spaceBytes int64) {
 	breakEvenBytes := r.estimate.BreakEvenBytes(len(r.tasks) + r.estimate.Syncs)
 	if r.Network {
-		breakEvenBytes = policy.MaxBreakEvenBytes
+		breakEvenBytes = MaxBreakEvenBytes
 	}
 	spaceBytes = min(spaceBytes, maxBlockBytes)
 	b.reset()
@@ -242,7 +240,7 @@ func announce(c *Commit, o outcome) {
 //
 // +checklocks:v.turn
 func (v *Pipeline) write(b *journal.Block, commits []Commit) error {
-	err := v.meter.measure(policy.JournalWrite, b.Len(), func() error { return v.journal.Write(b) })
+	err := v.meter.measure(JournalWrite, b.Len(), func() error { return v.journal.Write(b) })
 	if err == nil {
 		err = v.checkLinked()
 	}

@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/perloop"
-	"kaas/internal/storage/policy"
 )
 
 // The states of spacing.state.
@@ -24,7 +23,7 @@ const (
 	futexWake = 129
 )
 
-// spacing delays rounds as policy.Merger and policy.Spacer say. It sleeps on futexes, because Go's
+// spacing delays rounds as Merger and Spacer say. It sleeps on futexes, because Go's
 // timers are up to a millisecond late, which is as long as the whole wait.
 type spacing struct {
 	appended perloop.Of[appendCounts]
@@ -34,8 +33,8 @@ type spacing struct {
 	merging  atomic.Bool
 
 	// These belong to the goroutine of the rounds.
-	spacer policy.Spacer
-	merger policy.Merger
+	spacer Spacer
+	merger Merger
 }
 
 type appendCounts struct{ appends, bytes atomic.Int64 }
@@ -94,7 +93,7 @@ func (s *spacing) beforeRound(clock func() time.Duration) {
 }
 
 // beforeAnswers is called when a block of the journal is durable.
-func (s *spacing) beforeAnswers(now time.Duration, bytes int64, estimate policy.Estimate) {
+func (s *spacing) beforeAnswers(now time.Duration, bytes int64, estimate Estimate) {
 	s.merger.Answered(now, s.appends(), bytes, estimate)
 }
 

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"kaas/internal/parallel"
-	"kaas/internal/storage/policy"
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
 )
 
@@ -34,7 +32,7 @@ const (
 // waves is the state of a goroutine that commits logs in waves.
 type waves struct {
 	pipeline *Pipeline
-	group    *groupcommit.Group
+	group    *Group
 	parts    []wavePart
 	grown    []*wavePart
 	probes   int
@@ -45,7 +43,7 @@ type waves struct {
 // wavePart is a log in a wave.
 type wavePart struct {
 	member *Member
-	op     policy.Op
+	op     Op
 	end    Point // what has been written
 	bytes  int64
 }
@@ -55,7 +53,7 @@ func (v *Pipeline) inWaves(byModel bool) bool {
 }
 
 // toOwnFiles takes tasks[i] out of a round, for a commit in the log's own files.
-func (v *Pipeline) toOwnFiles(tasks []*groupcommit.Task, i int, estimate policy.Estimate) {
+func (v *Pipeline) toOwnFiles(tasks []*Task, i int, estimate Estimate) {
 	if v.inWaves(estimate.PrefersWaves()) {
 		v.Committer.Pass(tasks, i, v.waves.group)
 		return
@@ -84,7 +82,7 @@ func (m *Member) synced(result Result, bytes int64) {
 // syncWhole syncs a log's files, and returns about how many bytes that wrote.
 func (v *Pipeline) syncWhole(log Log) (Result, int64) {
 	bytes := log.Unwritten()
-	op := v.meter.begin(policy.FileSync, bytes)
+	op := v.meter.begin(FileSync, bytes)
 	result := log.Sync()
 	v.meter.end(op, bytes)
 	return result, bytes
@@ -92,7 +90,7 @@ func (v *Pipeline) syncWhole(log Log) (Result, int64) {
 
 // commit makes logs durable in their own files, with one commit of the file system for all. While that
 // commit runs the volume moves no records, so for a short time the wave takes in what arrives.
-func (w *waves) commit(tasks []*groupcommit.Task) {
+func (w *waves) commit(tasks []*Task) {
 	v := w.pipeline
 	until := v.Clock() + v.meter.estimate().WaveTime()
 	for w.write(tasks) && v.Clock() < until {
@@ -107,11 +105,11 @@ func (w *waves) commit(tasks []*groupcommit.Task) {
 }
 
 // write writes out what the wave's logs have appended, and reports whether there was anything.
-func (w *waves) write(tasks []*groupcommit.Task) bool {
+func (w *waves) write(tasks []*Task) bool {
 	v := w.pipeline
 	for _, task := range tasks[len(w.parts):] {
 		m := task.Owner.(*Member)
-		w.parts = append(w.parts, wavePart{member: m, op: v.meter.begin(policy.FileSync, m.log.Unwritten())})
+		w.parts = append(w.parts, wavePart{member: m, op: v.meter.begin(FileSync, m.log.Unwritten())})
 	}
 	w.grown = w.grown[:0]
 	for i := range w.parts {
@@ -149,7 +147,7 @@ func (w *waves) probeLatency() {
 	if v.Status().State != Ready || v.journal.Room() < journal.Alignment {
 		return
 	}
-	if err := v.meter.measure(policy.JournalWrite, journal.Alignment, v.journal.Probe); err != nil {
+	if err := v.meter.measure(JournalWrite, journal.Alignment, v.journal.Probe); err != nil {
 		v.Logger.Warn("cannot measure the latency of the volume", "dir", v.Dir, "error", err)
 	}
 }

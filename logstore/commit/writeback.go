@@ -3,7 +3,6 @@ package commit
 import (
 	"time"
 
-	"kaas/internal/storage/policy"
 	"kaas/internal/testkit/sharedwrites/sync"
 )
 
@@ -72,21 +71,21 @@ func (w *backgroundWriter) writeBack(debts []debt, filled func() float64) {
 	}
 	for done := 0; done < len(debts); {
 		step := w.stepOfHalf(writeOutFraction+(1-writeOutFraction)*fraction(done), filled())
-		count := min(step.Slices*syncsPerSlice, policy.MaxSlices)
+		count := min(step.Slices*syncsPerSlice, MaxSlices)
 		done += w.runEach(step, debts[done:], count, func(d debt) { d.log.Announce(d.log.SyncTo(d.end)) })
 	}
 }
 
-func (w *backgroundWriter) stepOfHalf(done, filled float64) policy.Step {
+func (w *backgroundWriter) stepOfHalf(done, filled float64) Step {
 	v := w.pipeline
 	if !v.committing() {
-		return policy.FullSpeed()
+		return FullSpeed()
 	}
-	return policy.StepOfHalf(done, filled)
+	return StepOfHalf(done, filled)
 }
 
 // writeOutStep spends a step on the first debts, and returns how many need no further step.
-func (w *backgroundWriter) writeOutStep(step policy.Step, debts []debt) (done int) {
+func (w *backgroundWriter) writeOutStep(step Step, debts []debt) (done int) {
 	v := w.pipeline
 	sliceBytes := v.meter.estimate().SliceBytes()
 	budget := int64(step.Slices) * sliceBytes
@@ -109,7 +108,7 @@ func (w *backgroundWriter) writeOutStep(step policy.Step, debts []debt) (done in
 
 func (w *backgroundWriter) writeOut(log Log, needed Point, maxBytes int64) {
 	v := w.pipeline
-	op := v.meter.begin(policy.Transfer, min(log.Unwritten(), maxBytes))
+	op := v.meter.begin(Transfer, min(log.Unwritten(), maxBytes))
 	v.meter.end(op, log.WriteOut(needed, maxBytes))
 }
 
@@ -120,7 +119,7 @@ func (w *backgroundWriter) writeBackWhole(log Log) {
 }
 
 // runEach is a step that works on up to count debts in parallel. It returns their number.
-func (w *backgroundWriter) runEach(step policy.Step, debts []debt, count int, work func(debt)) int {
+func (w *backgroundWriter) runEach(step Step, debts []debt, count int, work func(debt)) int {
 	count = min(count, len(debts))
 	w.runStep(step, func() {
 		if count == 1 {
@@ -133,7 +132,7 @@ func (w *backgroundWriter) runEach(step policy.Step, debts []debt, count int, wo
 }
 
 // runStep does a piece of background work in its turn, and then leaves the volume to the commits.
-func (w *backgroundWriter) runStep(step policy.Step, work func()) {
+func (w *backgroundWriter) runStep(step Step, work func()) {
 	v := w.pipeline
 	w.stepMu.Lock()
 	// A late step would starve the readers if they had to wait for it.
@@ -161,7 +160,7 @@ func (v *Pipeline) rest(d time.Duration) {
 	v.timers.Put(timer)
 }
 
-func (w *backgroundWriter) earlyBytes(estimate policy.Estimate) int64 {
+func (w *backgroundWriter) earlyBytes(estimate Estimate) int64 {
 	v := w.pipeline
 	if !v.Split {
 		return wholeSyncBytes
@@ -196,7 +195,7 @@ func (w *backgroundWriter) writeEarly(m *Member) {
 		if bytes < sliceBytes/2 || v.stopping.Load() {
 			continue
 		}
-		step := policy.StepOfLog(bytes/sliceBytes, v.spacing.merging.Load())
+		step := StepOfLog(bytes/sliceBytes, v.spacing.merging.Load())
 		w.runStep(step, func() {
 			if v.Split {
 				w.writeOut(m.log, Point{}, int64(step.Slices)*sliceBytes)

@@ -5,9 +5,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/contain"
-	"kaas/internal/storage/logend"
 	"kaas/logstore/commit"
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/index"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
@@ -69,11 +67,11 @@ type AppendResult struct {
 }
 
 // Waiter returns a waiter for the commit of the appended records.
-func (r AppendResult) Waiter(done func(error)) *groupcommit.Waiter {
-	return &groupcommit.Waiter{
+func (r AppendResult) Waiter(done func(error)) *commit.Waiter {
+	return &commit.Waiter{
 		Offset:    r.LastOffset + 1,
 		OpenCount: r.OpenCount,
-		Done:      func(_ *groupcommit.Waiter, err error) { done(err) },
+		Done:      func(_ *commit.Waiter, err error) { done(err) },
 	}
 }
 
@@ -212,9 +210,9 @@ func (a *appendOp) run() (result AppendResult, err error) {
 	// With a relaxed flush policy the records are visible before they are durable.
 	waiters, moved := l.end.Advance(l.end.Position(), l.producers)
 	switch dueMs, when := l.end.FlushDue(a.Offsets, c.FlushMessages, c.FlushMs, l.Env.UpMs); when {
-	case logend.FlushNow:
+	case commit.FlushNow:
 		l.Env.Committer.Enqueue(&l.commits.Task)
-	case logend.FlushAtDeadline:
+	case commit.FlushAtDeadline:
 		l.Env.Committer.Delay(&l.commits.Task, dueMs)
 	}
 	l.mu.Unlock()

@@ -6,7 +6,6 @@ import (
 	"kaas/internal/contain"
 	"kaas/internal/storage/tail"
 	"kaas/logstore/commit"
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/journal"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
@@ -51,7 +50,7 @@ func (l *Log) announce(result commit.Result) {
 		// would succeed without having written them.
 		l.Fail(result.Err)
 	}
-	groupcommit.Complete(result.Waiters, nil)
+	commit.CompleteWaiters(result.Waiters, nil)
 	if result.Moved {
 		l.Env.Advanced(l)
 	}
@@ -60,7 +59,7 @@ func (l *Log) announce(result commit.Result) {
 // WhenCommitted calls w.Done once, when the high watermark has reached w.Offset or the log has
 // failed. That may be before it returns. It never waits for the volume. Set w.OpenCount before
 // acknowledging records; see OpenCount.
-func (l *Log) WhenCommitted(w *groupcommit.Waiter) {
+func (l *Log) WhenCommitted(w *commit.Waiter) {
 	defer contain.Fatal()
 	if !l.lockNoWait() {
 		l.Dir().addWaiterLater(l, w)
@@ -71,7 +70,7 @@ func (l *Log) WhenCommitted(w *groupcommit.Waiter) {
 }
 
 // +checklocksrelease:l.mu
-func (l *Log) addWaiterAndUnlock(w *groupcommit.Waiter) {
+func (l *Log) addWaiterAndUnlock(w *commit.Waiter) {
 	err := l.Err()
 	if err == nil && w.OpenCount != 0 && w.OpenCount != l.OpenCount() {
 		err = l.Wrap(ErrReopened)
@@ -170,7 +169,7 @@ func (l commitLog) WriteOut(needed commit.Point, maxBytes int64) int64 {
 	return bytes
 }
 
-// endLog is a log as its end sees it. logend.Log has the contract.
+// endLog is a log as its end sees it. commit.EndLog has the contract.
 type endLog struct{ log *Log }
 
 func (l endLog) Topic() string           { return l.log.Topic }

@@ -7,7 +7,7 @@ import (
 
 	"kaas/internal/storage/fence"
 	"kaas/internal/vfs"
-	"kaas/logstore/groupcommit"
+	"kaas/logstore/commit"
 	"kaas/logstore/healer"
 	"kaas/logstore/janitor"
 	"kaas/logstore/remotelog"
@@ -24,7 +24,7 @@ type Env struct {
 	Bucket    remotelog.Reader // nil: there is no object storage
 	Segments  *segment.Env
 	Memory    *Memory
-	Committer *groupcommit.Committer
+	Committer *commit.Committer
 	Janitor   *janitor.Janitor[*Log]
 	Healer    *healer.Healer[*Log] // tries to recover an offline log, with a backoff
 

@@ -6,10 +6,9 @@ import (
 
 	"kaas/internal/contain"
 	"kaas/internal/limits"
-	"kaas/internal/storage/logend"
 	"kaas/internal/storage/tail"
 	"kaas/internal/vfs"
-	"kaas/logstore/groupcommit"
+	"kaas/logstore/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 	"kaas/logstore/segment"
@@ -96,7 +95,7 @@ func (l *Log) Fail(cause error) {
 	l.mu.Unlock()
 	l.Logger().Error("partition offline", "error", cause)
 	l.Env.Failed(l, err)
-	groupcommit.Complete(waiters, err)
+	commit.CompleteWaiters(waiters, err)
 	l.Env.Healer.Add(l)
 }
 
@@ -105,9 +104,9 @@ func (l *Log) writeFailed(err error) {
 	if vfs.IsFull(err) {
 		l.Env.Janitor.Full()
 	}
-	inDoubt := errors.Is(err, logend.ErrWriteBack) || errors.Is(err, tail.ErrFailed)
+	inDoubt := errors.Is(err, commit.ErrWriteBack) || errors.Is(err, tail.ErrFailed)
 	if inDoubt || segment.IsShortened(err) {
-		l.Fail(logend.MarkFull(err))
+		l.Fail(commit.MarkFull(err))
 	}
 }
 
@@ -137,7 +136,7 @@ func (l *Log) FailFenced(cause error) {
 	l.MarkFenced(cause)
 	err, waiters := l.Err(), l.end.TakeWaiters()
 	l.mu.Unlock()
-	groupcommit.Complete(waiters, err)
+	commit.CompleteWaiters(waiters, err)
 	l.Env.Advanced(l)
 }
 
@@ -155,7 +154,7 @@ func (l *Log) Close() {
 	l.spare = nil
 	l.mu.Unlock()
 	l.Env.Segments.DropSpare(spare)
-	groupcommit.Complete(waiters, err)
+	commit.CompleteWaiters(waiters, err)
 	closeSegments(l.Env, old)
 }
 

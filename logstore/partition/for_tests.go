@@ -3,14 +3,14 @@ package partition
 import (
 	"sync"
 
-	"kaas/internal/storage/logend"
+	"kaas/logstore/commit"
 )
 
 // Internals lets tests hold a log's locks, as a blocked write would, and take single steps.
 type Internals struct {
 	Append *sync.Mutex
 	Volume *sync.RWMutex
-	End    *logend.End
+	End    *commit.End
 	// Roll seals the active segment, and asks for no commit.
 	Roll func(nowMs int64) error
 }

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/internal/storage/logend"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
 	"kaas/logstore/logconfig"
@@ -63,7 +62,7 @@ type Log struct {
 	// +checklocks:mu
 	rollJitterMs int64
 	commits      commit.Member // belongs to the commit pipeline
-	end          logend.End    // guarded by mu
+	end          commit.End    // guarded by mu
 	// +checklocks:mu
 	memory memoryTally
 	// +checklocks:mu

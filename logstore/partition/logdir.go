@@ -10,7 +10,6 @@ import (
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/volume"
 )
 
@@ -40,7 +39,7 @@ type LogDir struct {
 	mu sync.Mutex
 	// late are the waiters that found their log locked. A log has a goroutine while it has an entry.
 	// +checklocks:mu
-	late map[*Log][]*groupcommit.Waiter
+	late map[*Log][]*commit.Waiter
 }
 
 // NewLogDir returns the directory d with its commit pipeline.
@@ -50,7 +49,7 @@ func NewLogDir(env *Env, d *volume.Dir, commits *commit.Pipeline) *LogDir {
 		Commits: commits,
 		env:     env,
 		appends: make(chan struct{}, MaxBlockingAppends),
-		late:    map[*Log][]*groupcommit.Waiter{},
+		late:    map[*Log][]*commit.Waiter{},
 	}
 }
 
@@ -104,7 +103,7 @@ func (d *LogDir) patience() time.Duration {
 }
 
 // addWaiterLater leaves it to a goroutine to wait for the append lock of l.
-func (d *LogDir) addWaiterLater(l *Log, w *groupcommit.Waiter) {
+func (d *LogDir) addWaiterLater(l *Log, w *commit.Waiter) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	waiters, running := d.late[l]

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/logend"
+	"kaas/logstore/commit"
 	"kaas/logstore/segment"
 	"kaas/logstore/validate"
 )
@@ -21,7 +21,7 @@ func (r Reader) refusal(iso Isolation) error {
 	if err == nil {
 		return nil
 	}
-	if iso != ReadLogEnd && errors.Is(err, logend.ErrSyncFull) && l.HighWatermark() <= l.DurableOffset() {
+	if iso != ReadLogEnd && errors.Is(err, commit.ErrSyncFull) && l.HighWatermark() <= l.DurableOffset() {
 		return nil
 	}
 	return err

@@ -1,4 +1,4 @@
-package groupcommit
+package commit
 
 import (
 	"sync/atomic"

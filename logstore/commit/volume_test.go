@@ -1,4 +1,4 @@
-package policy
+package commit
 
 import (
 	"slices"
@@ -73,7 +73,7 @@ func (v *volume) write(bytes int64, done func()) {
 }
 
 // do makes an operation that the model sees. A sync also writes its inode.
-func (v *volume) do(kind Kind, bytes int64, done func()) {
+func (v *volume) do(kind OpKind, bytes int64, done func()) {
 	op := v.model.Begin(v.now, kind, bytes)
 	end := func() {
 		v.model.End(v.now, op, bytes)
@@ -87,7 +87,7 @@ func (v *volume) do(kind Kind, bytes int64, done func()) {
 }
 
 // load runs so many writers, each with one operation in flight, and lets the queue drain.
-func (v *volume) load(d time.Duration, writers int, kind Kind, bytes int64) {
+func (v *volume) load(d time.Duration, writers int, kind OpKind, bytes int64) {
 	end := v.now + d
 	var next func()
 	next = func() {

@@ -1,4 +1,4 @@
-package logend
+package commit
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"kaas/internal/storage/tail"
-	"kaas/logstore/commit"
 	"kaas/logstore/mark"
 	"kaas/logstore/segment"
 )
@@ -16,30 +15,30 @@ import (
 //
 // If the volume has no space for buffered bytes, only the sealed segments count as synced. That is
 // no failure, so that retention can still delete them.
-func (e *End) Sync() commit.Result { return e.syncInTurn(nil) }
+func (e *End) Sync() Result { return e.syncInTurn(nil) }
 
 // SyncTo is Sync at least up to a point. It stops there if the log is written out that far.
-func (e *End) SyncTo(point commit.Point) commit.Result {
+func (e *End) SyncTo(point Point) Result {
 	e.mu.Lock()
 	done := e.Synced() >= point.Offset && !e.dirUnsynced
 	e.mu.Unlock()
 	if done {
-		return commit.Result{}
+		return Result{}
 	}
 	return e.syncInTurn(&point)
 }
 
-func (e *End) syncInTurn(written *commit.Point) commit.Result {
+func (e *End) syncInTurn(written *Point) Result {
 	e.syncMu.Lock()
 	defer e.syncMu.Unlock()
 	e.mu.Lock()
 	if e.log.Err() != nil {
 		e.mu.Unlock()
-		return commit.Result{}
+		return Result{}
 	}
 	if err := e.syncErr; err != nil {
 		e.mu.Unlock()
-		return commit.Result{Err: err}
+		return Result{Err: err}
 	}
 	end := e.Point()
 	writtenOut := e.isWrittenOut(written)
@@ -63,7 +62,7 @@ func (e *End) syncInTurn(written *commit.Point) commit.Result {
 		e.mu.Unlock()
 	}
 	if err != nil {
-		return commit.Result{Err: e.syncFailed(end.Generation, end.Offset, err)}
+		return Result{Err: e.syncFailed(end.Generation, end.Offset, err)}
 	}
 	if syncDir {
 		e.mu.Lock()
@@ -76,7 +75,7 @@ func (e *End) syncInTurn(written *commit.Point) commit.Result {
 	}
 	if end.Offset > e.Durable() { // a write-back of what the journal has committed acknowledges nothing
 		if err := e.log.Confirm(); err != nil {
-			return commit.Result{Err: err}
+			return Result{Err: err}
 		}
 	}
 	result := e.committed(end, true)
@@ -89,7 +88,7 @@ func (e *End) syncInTurn(written *commit.Point) commit.Result {
 // isWrittenOut reports whether a point is in the active segment, and all before it is on the volume.
 //
 // +checklocks:e.mu
-func (e *End) isWrittenOut(point *commit.Point) bool {
+func (e *End) isWrittenOut(point *Point) bool {
 	// The log may have moved to another kind of file system since its commit was queued.
 	if point == nil || point.Generation != e.generation || !e.log.SplitsSyncs() {
 		return false

@@ -1,4 +1,4 @@
-package groupcommit
+package commit
 
 import (
 	"sync"
@@ -26,7 +26,7 @@ func TestEveryEnqueueIsFollowedByACommit(t *testing.T) {
 		}
 		l.running.Store(false)
 	}
-	c := New(2, func() int64 { return 1 }, &Counters{})
+	c := NewCommitter(2, func() int64 { return 1 }, &Counters{})
 	defer c.Close()
 	rounds := 0
 	group := c.NewGroup(func(tasks []*Task) {
@@ -68,7 +68,7 @@ func TestEveryEnqueueIsFollowedByACommit(t *testing.T) {
 
 func TestEnqueueDuringARoundTakesNoLock(t *testing.T) {
 	t.Parallel()
-	c := New(1, func() int64 { return 1 }, &Counters{})
+	c := NewCommitter(1, func() int64 { return 1 }, &Counters{})
 	defer c.Close()
 	began, proceed := make(chan int, 2), make(chan struct{})
 	group := c.NewGroup(func(tasks []*Task) {

@@ -1,4 +1,4 @@
-package policy
+package commit
 
 import (
 	"math"
@@ -51,7 +51,7 @@ func TestLimit(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for name, c := range map[string]struct {
 		writers int
-		kind    Kind
+		kind    OpKind
 		bytes   int64
 		want    Limit
 	}{

@@ -1,4 +1,4 @@
-package logend
+package commit
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package groupcommit
+package commit
 
 // Waiter waits until everything below an offset is committed. It is owned by the caller, may be reused after Done was called,
 // and must not be changed in between.
@@ -49,8 +49,8 @@ func (l *Waiters) Take(highWatermark int64) *Waiter {
 	return first
 }
 
-// Complete calls Done in the order of offsets. A waiter may be reused by its owner as soon as Done is called.
-func Complete(w *Waiter, err error) {
+// CompleteWaiters calls Done in the order of offsets. A waiter may be reused by its owner as soon as Done is called.
+func CompleteWaiters(w *Waiter, err error) {
 	for w != nil {
 		next := w.next
 		w.next = nil

@@ -1,17 +1,16 @@
-package logend
+package commit
 
 import (
 	"errors"
 	"slices"
 
 	"kaas/internal/storage/tail"
-	"kaas/logstore/commit"
 	"kaas/logstore/segment"
 )
 
 // WriteOut sends up to maxBytes of the active segment to the volume, as commit.Log describes. After
 // an error the caller takes the log offline.
-func (e *End) WriteOut(needed commit.Point, maxBytes int64) (bytes int64, err error) {
+func (e *End) WriteOut(needed Point, maxBytes int64) (bytes int64, err error) {
 	err = e.onActiveFile(func(g *segment.Segment) (err error) {
 		if err = e.writeOutBefore(g); err == nil {
 			bytes, err = g.WriteOut(needed.At, maxBytes)

@@ -1,4 +1,4 @@
-package logend
+package commit
 
 import (
 	"errors"
@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"kaas/internal/vfs"
-	"kaas/logstore/commit"
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/layout"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
@@ -67,7 +65,7 @@ func newLog(t *testing.T) *testLog {
 	return l
 }
 
-func (l *testLog) append() commit.Point {
+func (l *testLog) append() Point {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.list.Active()
@@ -76,7 +74,7 @@ func (l *testLog) append() commit.Point {
 	return l.end.Point()
 }
 
-func (l *testLog) pending(c *commit.Commit) commit.Pending {
+func (l *testLog) pending(c *Commit) Pending {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.end.Pending(c, true)
@@ -99,24 +97,24 @@ func (l *testLog) want(t *testing.T, synced, durable, high int64) {
 func TestCommitsServeWaitersAndNeverGoBack(t *testing.T) {
 	l := newLog(t)
 	first, second := l.append(), l.append()
-	w := &groupcommit.Waiter{Offset: second.Offset}
+	w := &Waiter{Offset: second.Offset}
 	l.mu.Lock()
-	if !l.end.Await(w) || l.end.Await(&groupcommit.Waiter{}) {
+	if !l.end.Await(w) || l.end.Await(&Waiter{}) {
 		t.Error("exactly the waiters above the high watermark must be queued")
 	}
 	l.mu.Unlock()
-	if r := l.end.Journaled(first); r != (commit.Result{Moved: true}) {
+	if r := l.end.Journaled(first); r != (Result{Moved: true}) {
 		t.Fatalf("the first commit: %+v", r)
 	}
 	l.want(t, 0, 1, 1)
-	var c commit.Commit
-	if l.pending(&c) != commit.Batches || c.End != second || c.Pieces[0].From != first.At {
+	var c Commit
+	if l.pending(&c) != Batches || c.End != second || c.Pieces[0].From != first.At {
 		t.Fatalf("pending: %+v", c)
 	}
 	if r := l.end.Sync(); r.Waiters != w {
 		t.Fatalf("the second commit: %+v", r)
 	}
-	if l.end.Journaled(first).Moved || l.pending(&c) != commit.Nothing {
+	if l.end.Journaled(first).Moved || l.pending(&c) != Nothing {
 		t.Error("a late commit had an effect")
 	}
 	l.want(t, 2, 2, 2)
@@ -127,18 +125,18 @@ func TestJournalWaitsForDurableNames(t *testing.T) {
 	l.mu.Lock()
 	l.end.FileCreated()
 	l.mu.Unlock()
-	var c commit.Commit
-	var during commit.Pending
+	var c Commit
+	var during Pending
 	l.onSync = func() error {
 		l.append()
 		during = l.pending(&c)
 		return nil
 	}
 	before := l.pending(&c)
-	if err := l.end.SyncTo(commit.Point{}).Err; err != nil {
+	if err := l.end.SyncTo(Point{}).Err; err != nil {
 		t.Fatal(err)
 	}
-	if after := l.pending(&c); before != commit.Files || during != commit.Files || after != commit.Batches {
+	if after := l.pending(&c); before != Files || during != Files || after != Batches {
 		t.Errorf("pending before, during and after the sync: %v, %v, %v", before, during, after)
 	}
 	l.want(t, 0, 0, 0) // the record came after the sync began
@@ -171,7 +169,7 @@ func TestSyncOfAnEarlierGenerationChangesNothing(t *testing.T) {
 			l.recoverEmpty()
 			return outcome
 		}
-		if r := l.end.Sync(); r != (commit.Result{}) {
+		if r := l.end.Sync(); r != (Result{}) {
 			t.Errorf("a sync that returns %v: %+v", outcome, r)
 		}
 		l.want(t, 0, 0, 0)
@@ -233,7 +231,7 @@ func TestFlushPolicyStartsAgainWithEachCommit(t *testing.T) {
 				t.Errorf("record %d: %v at %d, want %+v", i, when, dueMs, step)
 			}
 		}
-		l.end.Pending(new(commit.Commit), true)
+		l.end.Pending(new(Commit), true)
 	}
 }
 

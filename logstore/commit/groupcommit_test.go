@@ -1,4 +1,4 @@
-package groupcommit
+package commit
 
 import (
 	"fmt"
@@ -19,7 +19,7 @@ func TestRounds(t *testing.T) {
 	registry := obs.NewRegistry()
 	counters.RoundSeconds.Store(registry.Histogram("kaas_commit_round_seconds"))
 	counters.TaskSeconds.Store(registry.Histogram("kaas_commit_files_seconds"))
-	c := New(4, func() int64 { return 1 }, counters)
+	c := NewCommitter(4, func() int64 { return 1 }, counters)
 	const tasks, enqueues = 20, 300
 	type log struct {
 		task                Task
@@ -94,7 +94,7 @@ func TestRounds(t *testing.T) {
 // TestOneRoundForAll: what is enqueued while a round runs shares the next one.
 func TestOneRoundForAll(t *testing.T) {
 	t.Parallel()
-	c := New(1, func() int64 { return 1 }, &Counters{})
+	c := NewCommitter(1, func() int64 { return 1 }, &Counters{})
 	began, proceed := make(chan int, 10), make(chan struct{})
 	g := c.NewGroup(func(round []*Task) {
 		began <- len(round)
@@ -127,7 +127,7 @@ func TestOneRoundForAll(t *testing.T) {
 
 func TestWaitIsTimedWhileTheRestOfARoundHangs(t *testing.T) {
 	t.Parallel()
-	c := New(1, func() int64 { return 7 }, &Counters{})
+	c := NewCommitter(1, func() int64 { return 7 }, &Counters{})
 	defer c.Close()
 	answered, proceed := make(chan struct{}, 2), make(chan struct{})
 	var task Task
@@ -152,7 +152,7 @@ func TestWaitIsTimedWhileTheRestOfARoundHangs(t *testing.T) {
 // On one processor, a worker that was woken can wait long while another one takes its task.
 func TestWorkersDoNotOutnumberTheTasks(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	c := New(64, func() int64 { return 1 }, &Counters{})
+	c := NewCommitter(64, func() int64 { return 1 }, &Counters{})
 	defer c.Close()
 	tasks := []*Task{{Commit: func() {}}, {Commit: func() {}}}
 	for range 1000 {

@@ -1,17 +1,16 @@
-package logend
+package commit
 
 import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 )
 
-// Log is what commits and syncs need of the rest of a partition. Appends and reads do not use it.
-type Log interface {
+// EndLog is what commits and syncs need of the rest of a partition. Appends and reads do not use it.
+type EndLog interface {
 	Topic() string
 	// Err is not nil while the log is offline or closed.
 	Err() error
@@ -42,9 +41,9 @@ type End struct {
 	// +checklocks:mu
 	flushDueMs int64 // flush.ms deadline, 0: none
 	// +checklocks:mu
-	waiters groupcommit.Waiters
+	waiters Waiters
 
-	log Log         // immutable
+	log EndLog      // immutable
 	mu  *sync.Mutex // the log's append lock
 	// +checklocks:mu
 	generation int64
@@ -68,7 +67,7 @@ type End struct {
 }
 
 // Init ties e to its log and that log's append lock, before any other call.
-func (e *End) Init(log Log, mu *sync.Mutex) {
+func (e *End) Init(log EndLog, mu *sync.Mutex) {
 	e.log, e.mu = log, mu
 }
 

@@ -1,4 +1,4 @@
-package policy
+package commit
 
 import "time"
 
@@ -51,7 +51,7 @@ func (m *Model) Usage(now time.Duration) Usage {
 	return m.usage
 }
 
-func (m *Model) count(kind Kind, bytes int64, took time.Duration) {
+func (m *Model) count(kind OpKind, bytes int64, took time.Duration) {
 	m.usage.Bytes += bytes
 	m.usage.Operations++
 	latency := m.estimate.Latency

@@ -1,9 +1,8 @@
-package logend
+package commit
 
 import (
 	"kaas/internal/clock"
 	"kaas/internal/contain"
-	"kaas/logstore/commit"
 )
 
 // FlushDue counts appended records against flush.messages and flush.ms. It says whether to commit
@@ -35,45 +34,45 @@ const (
 // Point is the log end in the current generation.
 //
 // +checklocks:e.mu
-func (e *End) Point() commit.Point {
-	return commit.Point{Position: e.end.Load(), Generation: e.generation}
+func (e *End) Point() Point {
+	return Point{Position: e.end.Load(), Generation: e.generation}
 }
 
 // Pending begins a commit, and describes in c what was appended since the last one. onVolume says
 // that the log is still on the volume of the journal that asks.
 //
 // +checklocks:e.mu
-func (e *End) Pending(c *commit.Commit, onVolume bool) commit.Pending {
+func (e *End) Pending(c *Commit, onVolume bool) Pending {
 	e.unflushed, e.flushDueMs = 0, 0
 	unnamed := e.dirUnsynced || e.dirSyncing
 	if e.log.Err() != nil || e.Offset() == e.Durable() && !unnamed {
-		return commit.Nothing
+		return Nothing
 	}
 	segments, from := e.log.Segments().From(e.committedTo)
 	if unnamed || !onVolume || len(segments) == 0 || len(segments) > len(c.Pieces) {
-		return commit.Files
+		return Files
 	}
 	c.End = e.Point()
 	for i, g := range segments {
 		if !g.Acquire() {
 			panic("logstore: a segment of the list has no reference") // the list holds one, and mu is held
 		}
-		c.Pieces[i] = commit.Piece{Segment: g, To: g.SizeBytes.Load(), EndOffset: g.EndOffset.Load()}
+		c.Pieces[i] = Piece{Segment: g, To: g.SizeBytes.Load(), EndOffset: g.EndOffset.Load()}
 	}
 	c.Pieces[0].From = from
-	return commit.Batches
+	return Batches
 }
 
 // Journaled ends a commit that the journal has made durable.
-func (e *End) Journaled(end commit.Point) commit.Result { return e.committed(end, false) }
+func (e *End) Journaled(end Point) Result { return e.committed(end, false) }
 
 // committed records that everything below end is durable; inFiles: in the log's own files.
-func (e *End) committed(end commit.Point, inFiles bool) commit.Result {
+func (e *End) committed(end Point, inFiles bool) Result {
 	contain.Point("commit", e.log.Topic())
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.generation != end.Generation {
-		return commit.Result{}
+		return Result{}
 	}
 	if end.Offset >= e.Durable() {
 		e.durable.Store(end.Offset)
@@ -83,8 +82,8 @@ func (e *End) committed(end commit.Point, inFiles bool) commit.Result {
 		e.synced.Store(max(e.Synced(), end.Offset))
 	}
 	if e.log.Err() != nil {
-		return commit.Result{} // its waiters know; the recovery keeps what is durable
+		return Result{} // its waiters know; the recovery keeps what is durable
 	}
 	waiters, moved := e.Advance(end.Position, e.log.Producers())
-	return commit.Result{Waiters: waiters, Moved: moved}
+	return Result{Waiters: waiters, Moved: moved}
 }

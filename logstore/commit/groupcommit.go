@@ -1,4 +1,4 @@
-package groupcommit
+package commit
 
 import (
 	"slices"
@@ -96,8 +96,8 @@ type Committer struct {
 	now     func() int64
 }
 
-// New makes one with at most limit workers for each group; now is the clock, in milliseconds.
-func New(limit int, now func() int64, counters *Counters) *Committer {
+// NewCommitter makes one with at most limit workers for each group; now is the clock, in milliseconds.
+func NewCommitter(limit int, now func() int64, counters *Counters) *Committer {
 	c := &Committer{limit: limit, counters: counters, delayed: map[*Task]int64{}, now: now}
 	c.work, c.parkedAll = sync.NewCond(&c.mu), sync.NewCond(&c.mu)
 	c.settled = sync.NewCond(&c.mu)

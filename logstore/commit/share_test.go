@@ -1,4 +1,4 @@
-package groupcommit
+package commit
 
 import (
 	"sync/atomic"
@@ -11,7 +11,7 @@ func TestHangingGroupLeavesWorkersToOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const limit, logs = 2, 10
-		c := New(limit, func() int64 { return 1 }, new(Counters))
+		c := NewCommitter(limit, func() int64 { return 1 }, new(Counters))
 		direct := func(round []*Task) {
 			for i := range round {
 				c.Direct(round, i)

@@ -1,16 +1,16 @@
-package policy
+package commit
 
 import (
 	"slices"
 	"time"
 )
 
-// Kind is a kind of operation on a volume.
-type Kind uint8
+// OpKind is a kind of operation on a volume.
+type OpKind uint8
 
 const (
 	// JournalWrite is a durable overwrite, which needs no metadata.
-	JournalWrite Kind = iota
+	JournalWrite OpKind = iota
 	// FileSync commits a log in its own files: the data, and then the file system's metadata.
 	FileSync
 	// Transfer moves bytes in the background, to or from the volume, and makes nothing durable.
@@ -45,7 +45,7 @@ type Estimate struct {
 
 // Op is an operation in progress.
 type Op struct {
-	kind       Kind
+	kind       OpKind
 	bytes      int64
 	began      time.Duration
 	perByte    float64 // of the model at its start
@@ -94,7 +94,7 @@ func (s *sample) add(bytes int64, portion time.Duration) {
 func (m *Model) Estimate() Estimate { return m.estimate }
 
 // Begin notes the start of an operation that is expected to move so many bytes.
-func (m *Model) Begin(now time.Duration, kind Kind, bytes int64) Op {
+func (m *Model) Begin(now time.Duration, kind OpKind, bytes int64) Op {
 	m.advance(now)
 	op := Op{kind: kind, bytes: bytes, began: now, perByte: m.perByte, ops: m.ops, syncs: m.estimate.Syncs}
 	m.ops++

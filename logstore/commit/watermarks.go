@@ -1,9 +1,8 @@
-package logend
+package commit
 
 import (
 	"math"
 
-	"kaas/logstore/groupcommit"
 	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 )
@@ -25,7 +24,7 @@ func (e *End) StablePosition() mark.Position { return e.stable.Load() }
 //
 // +checklocks:e.mu
 func (e *End) Advance(to mark.Position,
-	producers *producer.States) (served *groupcommit.Waiter, moved bool) {
+	producers *producer.States) (served *Waiter, moved bool) {
 	if to.Offset > e.high.Offset() {
 		e.high.Store(to)
 		moved = true
@@ -69,7 +68,7 @@ func (e *End) Replaced(base, nextBase int64) {
 // Await queues w until the high watermark reaches its offset. It is false if that has happened.
 //
 // +checklocks:e.mu
-func (e *End) Await(w *groupcommit.Waiter) (queued bool) {
+func (e *End) Await(w *Waiter) (queued bool) {
 	if e.high.Offset() >= w.Offset {
 		return false
 	}
@@ -80,4 +79,4 @@ func (e *End) Await(w *groupcommit.Waiter) (queued bool) {
 // TakeWaiters removes all waiters, for a log that goes offline.
 //
 // +checklocks:e.mu
-func (e *End) TakeWaiters() *groupcommit.Waiter { return e.waiters.Take(math.MaxInt64) }
+func (e *End) TakeWaiters() *Waiter { return e.waiters.Take(math.MaxInt64) }

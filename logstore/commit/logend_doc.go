@@ -1,4 +1,6 @@
-// Package logend keeps the end of a log: how far it is appended, visible and durable, who waits for
+package commit
+
+// MERGED logend keeps the end of a log: how far it is appended, visible and durable, who waits for
 // that, and which of its files need a sync.
 //
 // # Invariants
@@ -17,4 +19,3 @@
 // for the methods annotated with it. The offsets are read without a lock. All other methods take
 // the lock themselves, and none holds it across I/O.
 // docs/dev/architecture.md has the lock order.
-package logend
