@@ -111,7 +111,7 @@ func (g *goroutineShare) identify(stack []string) {
 		case strings.HasPrefix(function, "kaas/logstore/commit"),
 			strings.HasPrefix(function, "kaas/logstore/commit"):
 			g.stage = commitStage
-		case strings.HasPrefix(function, "kaas/internal/storage/tail"):
+		case strings.HasPrefix(function, "kaas/logstore/segment"):
 			g.stage = tailsStage
 		}
 	}

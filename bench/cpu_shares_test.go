@@ -8,14 +8,14 @@ import (
 
 func TestSharesOfGoroutines(t *testing.T) {
 	t.Parallel()
-	const round, writer = "kaas/logstore/commit.(*Committer).run", "kaas/internal/storage/tail.(*Writer).run"
+	const round, writer = "kaas/logstore/commit.(*Committer).run", "kaas/logstore/segment.(*Writer).run"
 	var samples []cpuSample
 	add := func(count int, goroutine uint64, stack ...string) {
 		samples = append(samples, slices.Repeat([]cpuSample{{Goroutine: goroutine, Stack: stack}}, count)...)
 	}
 	add(38, 1, "kaas/netio.(*loop).event", "github.com/panjf2000/gnet/v2.(*eventloop).run")
 	add(2, 1, "runtime.morestack")
-	add(6, 2, "kaas/internal/storage/tail.(*Buffer).Read", round)
+	add(6, 2, "kaas/logstore/segment.(*Buffer).Read", round)
 	add(4, 2, "kaas/netio.(*loop).wake", round)
 	add(15, 2, "golang.org/x/sys/unix.Pwritev2", round)
 	add(3, 3, "kaas/logstore/commit.worker")

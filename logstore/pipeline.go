@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"kaas/internal/clock"
-	"kaas/internal/storage/tail"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
 	"kaas/logstore/partition"
 	"kaas/logstore/reopen"
+	"kaas/logstore/segment"
 	"kaas/logstore/volume"
 )
 
@@ -40,7 +40,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 		Waves:     s.options.waves,
 		Workers:   s.options.FlushWorkers,
 		Network:   network,
-		Tails:     tail.NewWriter(tail.Options{Memory: s.memory.Tails, Network: network}),
+		Tails:     segment.NewTailWriter(segment.TailOptions{Memory: s.memory.Tails, Network: network}),
 	})
 	s.segments.SetPacer(d.Path, commits)
 	dir := &logDir{LogDir: partition.NewLogDir(s.env, d, commits), path: d.Path, stale: map[checkpoint.Key]bool{}}

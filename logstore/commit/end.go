@@ -4,7 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 )
@@ -32,9 +31,9 @@ type EndLog interface {
 // first, up to waiters, so that they can lie in the same cache lines as those of the log.
 type End struct {
 	// These are read without a lock and written with mu held.
-	end    mark.Mark // log end
-	high   mark.Mark // high watermark
-	stable mark.Mark // last stable offset
+	end    segment.Mark // log end
+	high   segment.Mark // high watermark
+	stable segment.Mark // last stable offset
 
 	// +checklocks:mu
 	unflushed int64 // records since the last commit began
@@ -48,7 +47,7 @@ type End struct {
 	// +checklocks:mu
 	generation int64
 	// +checklocks:mu
-	committedTo mark.Position // where durable stands in the files
+	committedTo segment.Position // where durable stands in the files
 	// +checklocks:mu
 	dirUnsynced bool // a file was created since the directory was synced
 	// +checklocks:mu
@@ -75,7 +74,7 @@ func (e *End) Init(log EndLog, mu *sync.Mutex) {
 func (e *End) Offset() int64 { return e.end.Offset() }
 
 // Position is Offset with its place in the files.
-func (e *End) Position() mark.Position { return e.end.Load() }
+func (e *End) Position() segment.Position { return e.end.Load() }
 
 // Durable is the end of what is on stable storage, in the log's files or in the journal.
 func (e *End) Durable() int64 { return e.durable.Load() }
@@ -101,14 +100,14 @@ func (e *End) Generation() int64 { return e.generation }
 // Appended publishes the end of an append.
 //
 // +checklocks:e.mu
-func (e *End) Appended(end mark.Position) { e.end.Store(end) }
+func (e *End) Appended(end segment.Position) { e.end.Store(end) }
 
 // Rolled moves the end to the start of a new segment, whose name is not durable yet.
 //
 // +checklocks:e.mu
 func (e *End) Rolled(base int64) {
 	e.FileCreated()
-	e.end.Store(mark.Position{Offset: base, Base: base})
+	e.end.Store(segment.Position{Offset: base, Base: base})
 }
 
 // FileCreated makes the next commit sync the log's directory.
@@ -121,7 +120,7 @@ func (e *End) FileCreated() { e.dirUnsynced = true }
 // synced on are only in the journal. The waiters stay.
 //
 // +checklocks:e.mu
-func (e *End) Reset(end mark.Position, synced int64, dirUnsynced bool) {
+func (e *End) Reset(end segment.Position, synced int64, dirUnsynced bool) {
 	e.end.Store(end)
 	e.high.Store(end)
 	e.stable.Store(stableBelow(end, e.log.Producers()))

@@ -11,7 +11,6 @@ import (
 
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
-	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 )
@@ -70,7 +69,7 @@ func (l *testLog) append() Point {
 	defer l.mu.Unlock()
 	g := l.list.Active()
 	g.Unsynced = true
-	l.end.Appended(mark.Position{Offset: g.EndOffset.Add(1), At: g.SizeBytes.Add(recordBytes)})
+	l.end.Appended(segment.Position{Offset: g.EndOffset.Add(1), At: g.SizeBytes.Add(recordBytes)})
 	return l.end.Point()
 }
 
@@ -83,7 +82,7 @@ func (l *testLog) pending(c *Commit) Pending {
 func (l *testLog) recoverEmpty() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.end.Reset(mark.Position{}, 0, false)
+	l.end.Reset(segment.Position{}, 0, false)
 }
 
 func (l *testLog) want(t *testing.T, synced, durable, high int64) {
@@ -239,7 +238,7 @@ func TestWatermarksLeaveReplacedSegments(t *testing.T) {
 	l := newLog(t)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	end := mark.Position{Offset: 9, Base: 5, At: 4 * recordBytes}
+	end := segment.Position{Offset: 9, Base: 5, At: 4 * recordBytes}
 	l.end.Reset(end, end.Offset, false)
 	l.end.Rolled(l.end.Offset())
 	l.end.Replaced(0, 5)
@@ -247,8 +246,8 @@ func TestWatermarksLeaveReplacedSegments(t *testing.T) {
 		t.Errorf("an earlier segment moved the high watermark to %+v", high)
 	}
 	l.end.Replaced(5, 9)
-	got := [3]mark.Position{l.end.Position(), l.end.HighPosition(), l.end.StablePosition()}
-	if next := (mark.Position{Offset: 9, Base: 9}); got != [3]mark.Position{next, next, next} {
+	got := [3]segment.Position{l.end.Position(), l.end.HighPosition(), l.end.StablePosition()}
+	if next := (segment.Position{Offset: 9, Base: 9}); got != [3]segment.Position{next, next, next} {
 		t.Errorf("end, high and stable: %+v", got)
 	}
 }

@@ -3,9 +3,7 @@ package commit
 import (
 	"sync/atomic"
 
-	"kaas/internal/storage/tail"
 	"kaas/logstore/journal"
-	"kaas/logstore/mark"
 	"kaas/logstore/segment"
 )
 
@@ -52,7 +50,7 @@ const (
 
 // Point is a position in a log. A recovery or a move begins a new generation of its files.
 type Point struct {
-	mark.Position
+	segment.Position
 	Generation int64
 }
 
@@ -134,9 +132,9 @@ func (m *Member) MaxBufferedBytes() int {
 	case v.HalfBytes == 0:
 		return 0
 	case v.Network:
-		return tail.MaxNetworkAppendBytes
+		return segment.MaxNetworkTailAppendBytes
 	}
-	return tail.MaxAppendBytes
+	return segment.MaxTailAppendBytes
 }
 
 // WaitingSinceMs is since when the log or the running round has waited for the volume, or 0.

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"kaas/internal/storage/tail"
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
+	"kaas/logstore/segment"
 )
 
 // Options configure a Pipeline.
@@ -33,7 +33,7 @@ type Options struct {
 	// Network says that the volume may drop dirty pages, which then read as zeros.
 	Network bool
 	// Tails writes the buffered bytes of the logs. Stop stops it.
-	Tails *tail.Writer
+	Tails *segment.TailWriter
 }
 
 // Pipeline commits the logs of one log directory. The package comment explains it.

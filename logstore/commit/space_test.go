@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"kaas/internal/budget"
-	"kaas/internal/storage/tail"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
+	"kaas/logstore/segment"
 )
 
 // A round that begins just after the first check of the space must not undo its result.
@@ -29,7 +29,7 @@ func TestRoundDuringTheJournalsCreationLeavesBufferingOn(t *testing.T) {
 			Logger:    slog.New(slog.DiscardHandler),
 			Clock:     clock,
 			HalfBytes: createdBytes,
-			Tails:     tail.NewWriter(tail.Options{Memory: budget.New(1 << 30).Tails}),
+			Tails:     segment.NewTailWriter(segment.TailOptions{Memory: budget.New(1 << 30).Tails}),
 		},
 		meter: meter{clock: clock},
 		queue: semaphore.NewWeighted(queueSlots),

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"kaas/internal/storage/tail"
-	"kaas/logstore/mark"
 	"kaas/logstore/segment"
 )
 
@@ -71,7 +69,7 @@ func (e *End) syncInTurn(written *Point) Result {
 	}
 	wanted := end.Offset
 	if postponed != nil {
-		end.Position = mark.Position{Offset: end.Base, Base: end.Base}
+		end.Position = segment.Position{Offset: end.Base, Base: end.Base}
 	}
 	if end.Offset > e.Durable() { // a write-back of what the journal has committed acknowledges nothing
 		if err := e.log.Confirm(); err != nil {
@@ -135,7 +133,7 @@ func (e *End) syncTaken(syncDir, writtenOut bool, partial *segment.Segment) (pos
 		default:
 			err = g.Sync()
 		}
-		if errors.Is(err, tail.ErrPostponed) {
+		if errors.Is(err, segment.ErrTailPostponed) {
 			postponed, err = err, nil
 			e.mu.Lock()
 			g.Unsynced = true

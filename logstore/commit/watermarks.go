@@ -3,27 +3,27 @@ package commit
 import (
 	"math"
 
-	"kaas/logstore/mark"
 	"kaas/logstore/producer"
+	"kaas/logstore/segment"
 )
 
 // High is the high watermark.
 func (e *End) High() int64 { return e.high.Offset() }
 
 // HighPosition is High with its place in the files.
-func (e *End) HighPosition() mark.Position { return e.high.Load() }
+func (e *End) HighPosition() segment.Position { return e.high.Load() }
 
 // Stable is the first offset of the oldest open transaction, or the high watermark.
 func (e *End) Stable() int64 { return e.stable.Offset() }
 
 // StablePosition is Stable with its place in the files.
-func (e *End) StablePosition() mark.Position { return e.stable.Load() }
+func (e *End) StablePosition() segment.Position { return e.stable.Load() }
 
 // Advance moves the high watermark and the last stable offset forward, and takes the waiters that
 // are served. The caller completes them once it has released the lock.
 //
 // +checklocks:e.mu
-func (e *End) Advance(to mark.Position,
+func (e *End) Advance(to segment.Position,
 	producers *producer.States) (served *Waiter, moved bool) {
 	if to.Offset > e.high.Offset() {
 		e.high.Store(to)
@@ -41,9 +41,9 @@ func (e *End) Advance(to mark.Position,
 }
 
 // stableBelow returns the last stable offset for a high watermark.
-func stableBelow(high mark.Position, producers *producer.States) mark.Position {
+func stableBelow(high segment.Position, producers *producer.States) segment.Position {
 	if first, any := producers.Committed(high.Offset); any && first.Offset < high.Offset {
-		return mark.Position(first)
+		return segment.Position(first)
 	}
 	return high
 }
@@ -58,9 +58,9 @@ func (e *End) ForgetTransactions() { e.stable.Store(e.high.Load()) }
 //
 // +checklocks:e.mu
 func (e *End) Replaced(base, nextBase int64) {
-	for _, m := range []*mark.Mark{&e.high, &e.stable} {
+	for _, m := range []*segment.Mark{&e.high, &e.stable} {
 		if pos := m.Load(); pos.Base >= base && pos.Base < nextBase {
-			m.Store(mark.Position{Offset: pos.Offset, Base: nextBase})
+			m.Store(segment.Position{Offset: pos.Offset, Base: nextBase})
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"kaas/internal/storage/tail"
 	"kaas/logstore/segment"
 )
 
@@ -51,7 +50,7 @@ func (e *End) onActiveFile(work func(g *segment.Segment) error) error {
 	}
 	g := list.Active()
 	defer g.Release()
-	if err := work(g); err != nil && !errors.Is(err, tail.ErrPostponed) {
+	if err := work(g); err != nil && !errors.Is(err, segment.ErrTailPostponed) {
 		return e.syncFailed(generation, e.Durable(), err)
 	}
 	return nil

@@ -9,7 +9,6 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/logstore/layout"
-	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
 	"kaas/logstore/remote"
@@ -140,7 +139,7 @@ func (l *Log) install(s *State) (old []*segment.Segment) {
 	l.leaderEpoch.Store(max(l.leaderEpoch.Load(), l.epochs.Latest()))
 
 	active := l.segments.active.Load()
-	end := mark.Position{Offset: found.EndOffset, Base: active.BaseOffset, At: active.SizeBytes.Load()}
+	end := segment.Position{Offset: found.EndOffset, Base: active.BaseOffset, At: active.SizeBytes.Load()}
 	synced := found.EndOffset
 	if found.Unwritten != nil { // the rest is only in the commit journal and in memory
 		synced = found.Unwritten.FirstOffset()

@@ -7,7 +7,6 @@ import (
 	"kaas/internal/contain"
 	"kaas/logstore/commit"
 	"kaas/logstore/index"
-	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 	"kaas/logstore/validate"
@@ -420,7 +419,7 @@ func (a *appendOp) apply(g *segment.Segment) {
 	l.segments.appended(len(a.Records))
 	g.EndOffset.Store(offset)
 	g.SizeBytes.Store(at)
-	l.end.Appended(mark.Position{Offset: offset, Base: g.BaseOffset, At: at})
+	l.end.Appended(segment.Position{Offset: offset, Base: g.BaseOffset, At: at})
 	if at >= g.AheadAt {
 		g.AskAhead(at, l.Env.UpMs())
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"kaas/internal/contain"
-	"kaas/internal/storage/tail"
 	"kaas/logstore/commit"
 	"kaas/logstore/journal"
 	"kaas/logstore/producer"
@@ -103,13 +102,13 @@ func (f Files) WriteTail() bool {
 // TailOwner is a log as the writer of its buffered bytes sees it.
 type TailOwner struct{ Log *Log }
 
-// WriteFailed implements tail.Owner.
-func (o TailOwner) WriteFailed(b *tail.Buffer, err error) {
+// WriteFailed implements segment.TailOwner.
+func (o TailOwner) WriteFailed(b *segment.Tail, err error) {
 	l := o.Log
 	if g := l.segments.active.Load(); g == nil || g.Buffer() != b { // closed or recovered meanwhile
 		return
 	}
-	if errors.Is(err, tail.ErrPostponed) {
+	if errors.Is(err, segment.ErrTailPostponed) {
 		l.Env.spaceWarnings.Warn(l.Logger(), "the volume is full: some records stay in memory and "+
 			"in the commit journal until it has space", "error", err)
 	}

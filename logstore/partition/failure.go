@@ -6,7 +6,6 @@ import (
 
 	"kaas/internal/contain"
 	"kaas/internal/limits"
-	"kaas/internal/storage/tail"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
 	"kaas/logstore/layout"
@@ -104,7 +103,7 @@ func (l *Log) writeFailed(err error) {
 	if vfs.IsFull(err) {
 		l.Env.Janitor.Full()
 	}
-	inDoubt := errors.Is(err, commit.ErrWriteBack) || errors.Is(err, tail.ErrFailed)
+	inDoubt := errors.Is(err, commit.ErrWriteBack) || errors.Is(err, segment.ErrTailFailed)
 	if inDoubt || segment.IsShortened(err) {
 		l.Fail(commit.MarkFull(err))
 	}

@@ -6,7 +6,6 @@ import (
 
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
-	"kaas/logstore/mark"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 )
@@ -14,8 +13,8 @@ import (
 // innerSnapshots is what a log with a fence knows of the producer snapshots inside its segments.
 // They shorten a takeover; package checkpointer explains how.
 type innerSnapshots struct {
-	last     mark.Mark // the log end at the newest one; written by a Checkpoint
-	replaced []int64   // those to remove once a newer one is written; guarded by the append lock
+	last     segment.Mark // the log end at the newest one; written by a Checkpoint
+	replaced []int64      // those to remove once a newer one is written; guarded by the append lock
 }
 
 // BytesSinceSnapshot is how much the active segment has grown since its last snapshot. Each roll
@@ -32,7 +31,7 @@ func (f Files) BytesSinceSnapshot() int64 {
 // InnerSnapshot is the state of a log at an offset inside its active segment.
 type InnerSnapshot struct {
 	Active    *segment.Segment
-	End       mark.Position
+	End       segment.Position
 	Producers *producer.Snapshot
 	Aborted   []index.AbortedTxn // of the active segment
 }

@@ -7,7 +7,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/logstore/logfile"
-	"kaas/logstore/mark"
 	"kaas/logstore/remote"
 	"kaas/logstore/remotelog"
 	"kaas/logstore/segment"
@@ -110,7 +109,7 @@ func (r Reader) IsRemote(offset int64) bool {
 	return len(all) > 0 && offset < all[0].BaseOffset
 }
 
-func (r Reader) limit(iso Isolation) mark.Position {
+func (r Reader) limit(iso Isolation) segment.Position {
 	switch iso {
 	case ReadCommitted:
 		return r.log.end.StablePosition()

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"kaas/internal/storage/checkpointer"
-	"kaas/internal/storage/tail"
 	"kaas/logstore/partition"
 	"kaas/logstore/remote"
 	"kaas/logstore/remotelog"
@@ -174,7 +173,7 @@ func findExpired(edit partition.Edit, nowMs int64, by scope) (expiry, error) {
 	case count > 1: // on a full volume, the sealed segments free the space for the next attempt
 		e.segments = all[:count-1]
 		return e, nil
-	case errors.Is(err, tail.ErrPostponed) && l.Remote() == nil:
+	case errors.Is(err, segment.ErrTailPostponed) && l.Remote() == nil:
 		e.discarded = true
 		return e, locked.DiscardActive(nowMs)
 	}

@@ -1,13 +1,12 @@
 package segment
 
 import (
-	memtail "kaas/internal/storage/tail"
 	"kaas/internal/storage/unwritten"
 	"kaas/internal/vfs"
 )
 
 // The newest bytes of an active segment may be in memory and not yet in its file; package
-// internal/storage/tail has the rules. ReadAt of the files that Open and OpenAgain return covers
+// logstore/segment has the rules. ReadAt of the files that Open and OpenAgain return covers
 // those bytes. The descriptor, a map and Size do not.
 
 // ReadAt reads the log, including what is buffered.
@@ -26,11 +25,11 @@ func (f secondFile) ReadAt(p []byte, at int64) (int, error) {
 }
 
 // Buffer returns the end of the log in memory. It is nil, and so empty, before OpenBuffer.
-func (g *Segment) Buffer() *memtail.Buffer { return g.opened.buffer.Load() }
+func (g *Segment) Buffer() *Tail { return g.opened.buffer.Load() }
 
 // OpenBuffer returns the buffer for an append at a position, or nil if the file is not open or a
 // failed write has left its end in doubt. Caller: Log.mu.
-func (g *Segment) OpenBuffer(w *memtail.Writer, owner memtail.Owner, at int64) *memtail.Buffer {
+func (g *Segment) OpenBuffer(w *TailWriter, owner TailOwner, at int64) *Tail {
 	if g.tail.unsure || g.file.Load() == nil {
 		return nil
 	}
@@ -44,7 +43,7 @@ func (g *Segment) OpenBuffer(w *memtail.Writer, owner memtail.Owner, at int64) *
 }
 
 // RestoreBuffer buffers the end of a recovered segment, which its file lacks. Nobody else has g yet.
-func (g *Segment) RestoreBuffer(w *memtail.Writer, owner memtail.Owner, rest *unwritten.Error) error {
+func (g *Segment) RestoreBuffer(w *TailWriter, owner TailOwner, rest *unwritten.Error) error {
 	if _, err := g.Open(); err != nil {
 		return err
 	}

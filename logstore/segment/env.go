@@ -18,7 +18,6 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
-	"kaas/logstore/reclaim"
 	"kaas/logstore/recovery"
 )
 
@@ -40,7 +39,7 @@ type Env struct {
 
 	checkColdRead func(*Segment) error // see OnColdRead
 
-	Reclaim *reclaim.Queue // removes the files of deleted segments when they are buried
+	Reclaim *Reclaimer // removes the files of deleted segments when they are buried
 
 	fs      vfs.FS
 	logger  *slog.Logger
@@ -72,7 +71,7 @@ type LookupCounters struct {
 
 // NewEnv is the environment of a store that is being made. lookups may be read at any time. The last argument is ignored.
 func NewEnv(fsys vfs.FS, logger *slog.Logger, clock func() time.Time, lookups *LookupCounters) *Env {
-	e := &Env{Reclaim: reclaim.New(fsys, logger), fs: fsys, logger: logger, clock: clock, lookups: lookups}
+	e := &Env{Reclaim: NewReclaimer(fsys, logger), fs: fsys, logger: logger, clock: clock, lookups: lookups}
 	e.rebuilt, e.maxMaps, e.devices = make(chan struct{}, 1), mapBudget(), map[uint64]bool{}
 	e.dead.wake = make(chan struct{}, 1)
 	e.files.crowded = make(chan struct{}, 1)

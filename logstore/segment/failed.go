@@ -3,7 +3,6 @@ package segment
 import (
 	"sync"
 
-	memtail "kaas/internal/storage/tail"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
@@ -41,7 +40,7 @@ func (g *Segment) CloseFailed(lock sync.Locker) (closed bool) {
 
 // Detach replaces the slice's bytes with a copy in memory, which ends before the first damaged
 // batch. It fails if that is the first one, or if w has no memory. It blocks.
-func (s *Slice) Detach(w *memtail.Writer) error {
+func (s *Slice) Detach(w *TailWriter) error {
 	if s.inMemory() {
 		return nil
 	}

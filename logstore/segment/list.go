@@ -2,8 +2,6 @@ package segment
 
 import (
 	"sort"
-
-	"kaas/logstore/mark"
 )
 
 // List is the segments of a log by their base offsets. It is immutable; a change publishes a new list. The last segment is the active one.
@@ -16,7 +14,7 @@ func (l *List) Find(offset int64) int {
 
 // From returns the segments that hold what lies after a position, and where it begins in the first; none when its segment was
 // replaced.
-func (l *List) From(p mark.Position) (all []*Segment, at int64) {
+func (l *List) From(p Position) (all []*Segment, at int64) {
 	i := l.Find(p.Offset)
 	switch {
 	case i < 0:

@@ -7,7 +7,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/limits"
-	memtail "kaas/internal/storage/tail"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
@@ -39,7 +38,7 @@ type Slice struct {
 
 	segment  *Segment
 	block    *remotelog.Range // pinned in place of a segment
-	chunk    *memtail.Chunk   // has the bytes from the position chunkAt on; nil: the file has all
+	chunk    *TailChunk       // has the bytes from the position chunkAt on; nil: the file has all
 	chunkAt  uint32
 	resident bool // the bytes were in memory when they were read
 	more     bool // another batch that may be seen stands behind them in the segment

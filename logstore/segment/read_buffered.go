@@ -4,7 +4,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/bufpool"
 	"kaas/internal/limits"
-	memtail "kaas/internal/storage/tail"
 	"kaas/logstore/logfile"
 )
 
@@ -19,7 +18,7 @@ type readRequest struct {
 
 // readWithChunk is Read for a log whose end is in c. The slice begins in the file or in memory, and
 // has the same batches as if the file had them all. If it needs the chunk, it takes the reference.
-func (g *Segment) readWithChunk(r readRequest, c *memtail.Chunk) (Slice, error) {
+func (g *Segment) readWithChunk(r readRequest, c *TailChunk) (Slice, error) {
 	split := c.Base()
 	if !g.env.network { // what a local file has can leave by sendfile
 		split = g.Buffer().InFile(r.end)
@@ -60,7 +59,7 @@ func (g *Segment) readWithChunk(r readRequest, c *memtail.Chunk) (Slice, error) 
 }
 
 // findInChunk returns the batch that has the offset, or a position before the chunk.
-func (g *Segment) findInChunk(r readRequest, c *memtail.Chunk) (at, size int64, err error) {
+func (g *Segment) findInChunk(r readRequest, c *TailChunk) (at, size int64, err error) {
 	if at, size, ok := g.recentBatch(r.offset); ok {
 		return at, size, nil
 	}
@@ -76,7 +75,7 @@ func (g *Segment) findInChunk(r readRequest, c *memtail.Chunk) (at, size int64, 
 }
 
 // extend adds the batches of c that follow s and fit the request, but at least leastBytes.
-func (g *Segment) extend(s Slice, r readRequest, c *memtail.Chunk, leastBytes int64) (Slice, error) {
+func (g *Segment) extend(s Slice, r readRequest, c *TailChunk, leastBytes int64) (Slice, error) {
 	from, stop := s.Offset+int64(s.Len), s.Offset+int64(r.maxBytes)
 	length := leastBytes
 	switch {

@@ -1,4 +1,4 @@
-package tail
+package segment
 
 import (
 	"io"
@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// MaxAge is how long a byte stays buffered, unless the volume is too slow for that.
-	MaxAge = time.Second
+	// MaxTailAge is how long a byte stays buffered, unless the volume is too slow for that.
+	MaxTailAge = time.Second
 	// Many logs are written in steps. Those of one topic would otherwise all be due at once.
 	steps = 40
 	// networkWrites run at a time on a network volume, where each may take a round trip.
@@ -24,18 +24,18 @@ const (
 	visitsPerWorker = 16
 )
 
-// Options configure a Writer.
-type Options struct {
+// TailOptions configure a Writer.
+type TailOptions struct {
 	// Memory counts the chunks of all log directories.
 	Memory *budget.Share
 	// Network says that a failed write may have lost earlier ones, whatever its error.
 	Network bool
 }
 
-// Writer writes the buffers of one log directory. It has a goroutine while any of them has a chunk.
+// TailWriter writes the buffers of one log directory. It has a goroutine while any of them has a chunk.
 // Each write is a copy into the page cache, so that goroutine starts workers when several are due.
-type Writer struct {
-	Options
+type TailWriter struct {
+	TailOptions
 	started time.Time
 	wake    chan struct{}
 	short   atomic.Bool // memory is short
@@ -43,54 +43,54 @@ type Writer struct {
 	done    sync.WaitGroup
 
 	// These belong to the goroutine, and are read by its workers.
-	batch   []*Buffer
+	batch   []*Tail
 	evicts  bool
 	flushes *parallel.Loop
 	visits  *parallel.Loop
 
 	mu sync.Mutex
 	// +checklocks:mu
-	first *Buffer // the queue, in the order of Buffer.due
+	first *Tail // the queue, in the order of Buffer.due
 	// +checklocks:mu
-	last *Buffer
+	last *Tail
 	// +checklocks:mu
 	queued int
 	// +checklocks:mu
-	urgent []*Buffer // those with flushBytes
+	urgent []*Tail // those with flushBytes
 	// +checklocks:mu
 	running bool
 	// +checklocks:mu
 	stopped bool
 }
 
-// NewWriter returns a writer without buffers.
-func NewWriter(o Options) *Writer {
-	w := &Writer{Options: o, started: time.Now(), wake: make(chan struct{}, 1)}
+// NewTailWriter returns a writer without buffers.
+func NewTailWriter(o TailOptions) *TailWriter {
+	w := &TailWriter{TailOptions: o, started: time.Now(), wake: make(chan struct{}, 1)}
 	w.flushes = parallel.NewLoop(w.flush)
 	w.visits = parallel.NewLoop(w.visit)
 	return w
 }
 
 // NewBuffer returns an empty buffer for a file. Close it before the file.
-func (w *Writer) NewBuffer(file io.WriterAt, owner Owner) *Buffer {
-	return &Buffer{writer: w, file: file, owner: owner}
+func (w *TailWriter) NewBuffer(file io.WriterAt, owner TailOwner) *Tail {
+	return &Tail{writer: w, file: file, owner: owner}
 }
 
 // Logs is about how many logs have a chunk.
-func (w *Writer) Logs() int {
+func (w *TailWriter) Logs() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.queued
 }
 
 // WriteAll has every buffer written now. It does not wait for that.
-func (w *Writer) WriteAll() {
+func (w *TailWriter) WriteAll() {
 	w.all.Store(true)
 	w.signal()
 }
 
 // Stop ends the goroutine for good. What is still buffered stays so until a Flush.
-func (w *Writer) Stop() {
+func (w *TailWriter) Stop() {
 	w.mu.Lock()
 	w.stopped = true
 	w.mu.Unlock()
@@ -102,7 +102,7 @@ func (w *Writer) Stop() {
 //
 // Above half of the share, chunks get no space to spare. Above three quarters, the oldest are written
 // and freed until half is left.
-func (w *Writer) takeMemory(neededBytes, wantedBytes int) int {
+func (w *TailWriter) takeMemory(neededBytes, wantedBytes int) int {
 	limit, used := w.Memory.LimitBytes(), w.Memory.UsedBytes()
 	if used+int64(wantedBytes) > limit/2 {
 		wantedBytes = neededBytes
@@ -119,17 +119,17 @@ func (w *Writer) takeMemory(neededBytes, wantedBytes int) int {
 	return sizeBytes
 }
 
-func (w *Writer) signal() {
+func (w *TailWriter) signal() {
 	select {
 	case w.wake <- struct{}{}:
 	default: // a wake-up is pending already
 	}
 }
 
-func (w *Writer) enqueue(b *Buffer) {
+func (w *TailWriter) enqueue(b *Tail) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	b.due = time.Since(w.started) + MaxAge
+	b.due = time.Since(w.started) + MaxTailAge
 	if w.last == nil {
 		w.first = b
 	} else {
@@ -146,7 +146,7 @@ func (w *Writer) enqueue(b *Buffer) {
 }
 
 // enqueueUrgent is called for a buffer that is queued, so the goroutine runs.
-func (w *Writer) enqueueUrgent(b *Buffer) {
+func (w *TailWriter) enqueueUrgent(b *Tail) {
 	w.mu.Lock()
 	w.urgent = append(w.urgent, b)
 	w.mu.Unlock()
@@ -154,7 +154,7 @@ func (w *Writer) enqueueUrgent(b *Buffer) {
 }
 
 // dequeue returns the first buffer, if it is due or early is set.
-func (w *Writer) dequeue(early bool) *Buffer {
+func (w *TailWriter) dequeue(early bool) *Tail {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	b := w.first
@@ -169,10 +169,10 @@ func (w *Writer) dequeue(early bool) *Buffer {
 	return b
 }
 
-func (w *Writer) run() {
-	timer := time.NewTimer(MaxAge)
+func (w *TailWriter) run() {
+	timer := time.NewTimer(MaxTailAge)
 	defer timer.Stop()
-	nextStep := time.Since(w.started) + MaxAge/steps
+	nextStep := time.Since(w.started) + MaxTailAge/steps
 	for {
 		pause, goOn := w.pause(nextStep)
 		if !goOn {
@@ -186,7 +186,7 @@ func (w *Writer) run() {
 		w.writeUrgent()
 		early := 0
 		if now := time.Since(w.started); now >= nextStep {
-			nextStep = now + MaxAge/steps
+			nextStep = now + MaxTailAge/steps
 			early = w.Logs() / steps
 		}
 		if w.all.Swap(false) {
@@ -197,7 +197,7 @@ func (w *Writer) run() {
 }
 
 // pause returns how long the goroutine may sleep, or that it ends.
-func (w *Writer) pause(nextStep time.Duration) (d time.Duration, goOn bool) {
+func (w *TailWriter) pause(nextStep time.Duration) (d time.Duration, goOn bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -213,7 +213,7 @@ func (w *Writer) pause(nextStep time.Duration) (d time.Duration, goOn bool) {
 }
 
 // writeUrgent writes the buffers that have flushBytes.
-func (w *Writer) writeUrgent() {
+func (w *TailWriter) writeUrgent() {
 	w.mu.Lock()
 	w.batch, w.urgent = w.urgent, w.batch
 	w.mu.Unlock()
@@ -221,7 +221,7 @@ func (w *Writer) writeUrgent() {
 	w.endBatch()
 }
 
-func (w *Writer) flush(i int) {
+func (w *TailWriter) flush(i int) {
 	b := w.batch[i]
 	b.flushForWriter()
 	b.urgent.Store(false)
@@ -229,7 +229,7 @@ func (w *Writer) flush(i int) {
 
 // writeQueued visits the first buffers: early ones in any case, and then those that are due or
 // whose memory is needed. It passes through the queue at most once.
-func (w *Writer) writeQueued(early int) {
+func (w *TailWriter) writeQueued(early int) {
 	short := w.short.Swap(false)
 	for left := w.Logs(); left > 0; {
 		w.evicts = short && w.Memory.UsedBytes() > w.Memory.LimitBytes()/2
@@ -246,7 +246,7 @@ func (w *Writer) writeQueued(early int) {
 
 // takeBatch dequeues at most so many buffers. An eviction takes no more than bring the memory back
 // to half of the share.
-func (w *Writer) takeBatch(limit, early int) {
+func (w *TailWriter) takeBatch(limit, early int) {
 	excessBytes := w.Memory.UsedBytes() - w.Memory.LimitBytes()/2
 	for len(w.batch) < limit && (!w.evicts || excessBytes > 0) {
 		b := w.dequeue(w.evicts || len(w.batch) < early)
@@ -260,17 +260,17 @@ func (w *Writer) takeBatch(limit, early int) {
 	}
 }
 
-func (w *Writer) visit(i int) { w.batch[i].visit(w.evicts) }
+func (w *TailWriter) visit(i int) { w.batch[i].visit(w.evicts) }
 
 // workers is how many goroutines write at a time, if there is work for so many.
-func (w *Writer) workers(wanted int) int {
+func (w *TailWriter) workers(wanted int) int {
 	if w.Network {
 		return networkWrites
 	}
 	return min(wanted, runtime.GOMAXPROCS(0))
 }
 
-func (w *Writer) endBatch() {
+func (w *TailWriter) endBatch() {
 	clear(w.batch)
 	w.batch = w.batch[:0]
 }

@@ -1,4 +1,4 @@
-package tail
+package segment
 
 import (
 	"errors"
@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// MaxAppendBytes is the largest append that is buffered. Beyond it, the copy costs as much as
+	// MaxTailAppendBytes is the largest append that is buffered. Beyond it, the copy costs as much as
 	// the system calls that it saves.
-	MaxAppendBytes = 32 << 10
-	// MaxNetworkAppendBytes replaces it where a write may wait for a server.
-	MaxNetworkAppendBytes = 128 << 10
+	MaxTailAppendBytes = 32 << 10
+	// MaxNetworkTailAppendBytes replaces it where a write may wait for a server.
+	MaxNetworkTailAppendBytes = 128 << 10
 	// From flushBytes on, a larger write is no cheaper per byte.
 	flushBytes = 128 << 10
 	// maxBufferedBytes leaves a new chunk of the largest size a quarter for appends.
@@ -28,30 +28,30 @@ const (
 )
 
 var (
-	// ErrPostponed marks a write that found the volume full. Nothing is lost, and it is retried.
-	ErrPostponed = errors.New("buffered records wait for space on the volume")
-	// ErrFailed marks any other failed write. It counts as a failed sync, and is never retried.
-	ErrFailed = errors.New("cannot write buffered records")
+	// ErrTailPostponed marks a write that found the volume full. Nothing is lost, and it is retried.
+	ErrTailPostponed = errors.New("buffered records wait for space on the volume")
+	// ErrTailFailed marks any other failed write. It counts as a failed sync, and is never retried.
+	ErrTailFailed = errors.New("cannot write buffered records")
 
-	errStopped = fmt.Errorf("%w: the log is being closed or recovered", ErrFailed)
+	errStopped = fmt.Errorf("%w: the log is being closed or recovered", ErrTailFailed)
 )
 
-// Owner is the log that a buffer belongs to.
-type Owner interface {
+// TailOwner is the log that a buffer belongs to.
+type TailOwner interface {
 	// WriteFailed is called, without a lock, when a write of the Writer has failed.
-	WriteFailed(b *Buffer, err error)
+	WriteFailed(b *Tail, err error)
 }
 
-// Buffer is the tail of one file. Append, Restore and Drain are called under the log's
+// Tail is the tail of one file. Append, Restore and Drain are called under the log's
 // lock, the other methods by anybody. A nil Buffer is empty, and can be read and flushed.
-type Buffer struct {
-	chunk atomic.Pointer[Chunk] // written under mu; it ends where the log does
+type Tail struct {
+	chunk atomic.Pointer[TailChunk] // written under mu; it ends where the log does
 	// written is the position up to which the file has the log, while there is a chunk.
 	written atomic.Int64
 	readTo  atomic.Int64 // where the last read from memory ended
 	failing atomic.Bool  // the last write failed
 	urgent  atomic.Bool  // it is in Writer.urgent
-	writer  *Writer
+	writer  *TailWriter
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -61,19 +61,19 @@ type Buffer struct {
 
 	writeMu sync.Mutex
 	// +checklocks:writeMu
-	failure error // wraps ErrFailed
+	failure error // wraps ErrTailFailed
 
 	file  io.WriterAt
-	owner Owner
+	owner TailOwner
 
 	// These are guarded by Writer.mu.
-	next *Buffer
+	next *Tail
 	due  time.Duration
 }
 
 // Append buffers batches, which belong at the log's end, at position. The commit will read from
 // committed on. It never waits, and returns false if there is no memory or the file takes no writes.
-func (b *Buffer) Append(batches []byte, position, committed int64) bool {
+func (b *Tail) Append(batches []byte, position, committed int64) bool {
 	if b.failing.Load() {
 		return false
 	}
@@ -90,7 +90,7 @@ func (b *Buffer) Append(batches []byte, position, committed int64) bool {
 }
 
 // Restore buffers batches that a recovery could not write, even above the share. The buffer is new.
-func (b *Buffer) Restore(position int64, batches []byte) {
+func (b *Tail) Restore(position int64, batches []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	sizeBytes := bufpool.Capacity(len(batches))
@@ -103,7 +103,7 @@ func (b *Buffer) Restore(position int64, batches []byte) {
 }
 
 // +checklocks:b.mu
-func (b *Buffer) add(c *Chunk, batches []byte) {
+func (b *Tail) add(c *TailChunk, batches []byte) {
 	c.add(batches)
 	b.used = true
 	if !b.queued {
@@ -119,7 +119,7 @@ func (b *Buffer) add(c *Chunk, batches []byte) {
 // replaceChunk publishes a chunk that has space for so many more bytes, or returns nil.
 //
 // +checklocks:b.mu
-func (b *Buffer) replaceChunk(bytes int, end, committed int64) *Chunk {
+func (b *Tail) replaceChunk(bytes int, end, committed int64) *TailChunk {
 	old := b.chunk.Load()
 	from, oldBytes := end, 0
 	if old != nil {
@@ -150,7 +150,7 @@ func (b *Buffer) replaceChunk(bytes int, end, committed int64) *Chunk {
 }
 
 // +checklocks:b.mu
-func (b *Buffer) setChunk(c *Chunk) {
+func (b *Tail) setChunk(c *TailChunk) {
 	if old := b.chunk.Swap(c); old != nil {
 		old.Release()
 	}
@@ -158,7 +158,7 @@ func (b *Buffer) setChunk(c *Chunk) {
 
 // Acquire returns the chunk, which the caller releases. It has all that was appended before the
 // call and may be missing from the file. Nil means that the file has everything.
-func (b *Buffer) Acquire() *Chunk {
+func (b *Tail) Acquire() *TailChunk {
 	if b == nil {
 		return nil
 	}
@@ -178,7 +178,7 @@ func (b *Buffer) Acquire() *Chunk {
 }
 
 // InFile returns how much the file has of the log up to the position end.
-func (b *Buffer) InFile(end int64) int64 {
+func (b *Tail) InFile(end int64) int64 {
 	if b == nil || b.chunk.Load() == nil {
 		return end
 	}
@@ -186,10 +186,10 @@ func (b *Buffer) InFile(end int64) int64 {
 }
 
 // NoteRead says that a reader will go on at the batch at position.
-func (b *Buffer) NoteRead(position int64) { b.readTo.Store(position) }
+func (b *Tail) NoteRead(position int64) { b.readTo.Store(position) }
 
 // ReadAt reads the log: from memory what is there, and the rest from its file.
-func (b *Buffer) ReadAt(file io.ReaderAt, p []byte, position int64) (n int, err error) {
+func (b *Tail) ReadAt(file io.ReaderAt, p []byte, position int64) (n int, err error) {
 	c := b.Acquire()
 	if c == nil {
 		return file.ReadAt(p, position)
@@ -209,8 +209,8 @@ func (b *Buffer) ReadAt(file io.ReaderAt, p []byte, position int64) (n int, err 
 	return n, nil
 }
 
-// Flush writes what was buffered before the call. Its error wraps ErrPostponed or ErrFailed.
-func (b *Buffer) Flush() error {
+// Flush writes what was buffered before the call. Its error wraps ErrTailPostponed or ErrTailFailed.
+func (b *Tail) Flush() error {
 	if b == nil {
 		return nil
 	}
@@ -237,18 +237,18 @@ func (b *Buffer) Flush() error {
 		return nil
 	case vfs.IsFull(err) && (!b.writer.Network || wasFailing):
 		// On a network volume only Restore leads here, and then all earlier writes are synced.
-		return fmt.Errorf("%w: %w", ErrPostponed, err)
+		return fmt.Errorf("%w: %w", ErrTailPostponed, err)
 	}
-	b.failure = fmt.Errorf("%w: %w", ErrFailed, err)
+	b.failure = fmt.Errorf("%w: %w", ErrTailFailed, err)
 	return b.failure
 }
 
 // Failing reports whether the last write has failed.
-func (b *Buffer) Failing() bool { return b != nil && b.failing.Load() }
+func (b *Tail) Failing() bool { return b != nil && b.failing.Load() }
 
-// Err waits for a write in progress, and returns the ErrFailed of any write. A sync asks afterwards,
+// Err waits for a write in progress, and returns the ErrTailFailed of any write. A sync asks afterwards,
 // because a network volume may have reported the sync's error to a write instead.
-func (b *Buffer) Err() error {
+func (b *Tail) Err() error {
 	if b == nil {
 		return nil
 	}
@@ -258,7 +258,7 @@ func (b *Buffer) Err() error {
 }
 
 // Drain writes what is buffered and frees the memory. The caller may then change the file.
-func (b *Buffer) Drain() error {
+func (b *Tail) Drain() error {
 	if b == nil || b.chunk.Load() == nil {
 		return nil
 	}
@@ -270,7 +270,7 @@ func (b *Buffer) Drain() error {
 }
 
 // Stop returns when the buffer will never write again. It stays readable.
-func (b *Buffer) Stop() {
+func (b *Tail) Stop() {
 	if b == nil {
 		return
 	}
@@ -281,21 +281,21 @@ func (b *Buffer) Stop() {
 }
 
 // Close is Stop, and drops what is buffered. Nobody reads the file any more.
-func (b *Buffer) Close() {
+func (b *Tail) Close() {
 	if b != nil {
 		b.Stop()
 		b.free()
 	}
 }
 
-func (b *Buffer) free() {
+func (b *Tail) free() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.setChunk(nil)
 }
 
 // chunkBytes is the memory that an eviction frees.
-func (b *Buffer) chunkBytes() int64 {
+func (b *Tail) chunkBytes() int64 {
 	c := b.Acquire()
 	if c == nil {
 		return 0
@@ -305,17 +305,17 @@ func (b *Buffer) chunkBytes() int64 {
 }
 
 // flushForWriter reports whether the buffer may be written again.
-func (b *Buffer) flushForWriter() bool {
+func (b *Tail) flushForWriter() bool {
 	err := b.Flush()
 	if err != nil && !errors.Is(err, errStopped) {
 		b.owner.WriteFailed(b, err)
 	}
-	return !errors.Is(err, ErrFailed)
+	return !errors.Is(err, ErrTailFailed)
 }
 
 // visit writes a buffer that the Writer has taken from its queue. If the log is idle, or with evict,
 // it frees the chunk. A buffer that keeps its chunk is queued again.
-func (b *Buffer) visit(evict bool) {
+func (b *Tail) visit(evict bool) {
 	writable := b.flushForWriter()
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,4 +1,4 @@
-package mark
+package segment
 
 import "sync/atomic"
 

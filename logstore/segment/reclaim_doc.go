@@ -1,4 +1,6 @@
-// Package reclaim gives the space of deleted logs back so that producers hardly notice.
+package segment
+
+// MERGED reclaim gives the space of deleted logs back so that producers hardly notice.
 //
 // To unlink a large file is one long operation of a file system, and of a disk that discards what is freed; each commit waits behind
 // it. So a large file is cut from its end in steps, with rests between them while commits go on. Space comes first: nothing rests on
@@ -15,4 +17,3 @@
 // It decides nothing: what it is given has been renamed aside, and a start removes what a crash has left of it.
 //
 // It owns one goroutine for each log directory that has work. Queue.mu is a leaf.
-package reclaim

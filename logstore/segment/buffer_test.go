@@ -1,4 +1,4 @@
-package tail
+package segment
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ import (
 // testLog is a file, and the owner of its buffer. Each byte follows from its position.
 type testLog struct {
 	t        *testing.T
-	buffer   *Buffer
+	buffer   *Tail
 	end      atomic.Int64
 	writes   atomic.Int64
 	failures atomic.Int64
@@ -30,15 +30,15 @@ type testLog struct {
 	file []byte
 }
 
-func newLog(t *testing.T, w *Writer) *testLog {
+func newLog(t *testing.T, w *TailWriter) *testLog {
 	l := &testLog{t: t}
 	l.buffer = w.NewBuffer(l, l)
 	t.Cleanup(l.buffer.Close)
 	return l
 }
 
-func newWriter(t *testing.T, limitBytes int64, network bool) *Writer {
-	w := NewWriter(Options{Memory: budget.NewShare("tails", limitBytes), Network: network})
+func newWriter(t *testing.T, limitBytes int64, network bool) *TailWriter {
+	w := NewTailWriter(TailOptions{Memory: budget.NewShare("tails", limitBytes), Network: network})
 	t.Cleanup(func() {
 		w.Stop()
 		if used := w.Memory.UsedBytes(); used != 0 {
@@ -67,7 +67,7 @@ func pattern(from int64, length int) []byte {
 	return b
 }
 
-func (l *testLog) WriteFailed(*Buffer, error) { l.failures.Add(1) }
+func (l *testLog) WriteFailed(*Tail, error) { l.failures.Add(1) }
 
 func (l *testLog) WriteAt(p []byte, at int64) (n int, err error) {
 	l.mu.Lock()
@@ -126,13 +126,13 @@ func TestBytesAreWrittenInTimeAndIdleLogsHoldNothing(t *testing.T) {
 					logs[i].add(100)
 				}
 			}
-			pass(MaxAge + MaxAge/steps)
+			pass(MaxTailAge + MaxTailAge/steps)
 			for i, l := range logs {
 				if l.end.Load() != 5000 || !l.complete() || l.writes.Load() != 1 {
 					t.Fatalf("log %d of %d: %d writes, complete: %v", i, count, l.writes.Load(), l.complete())
 				}
 			}
-			pass(MaxAge + MaxAge/steps)
+			pass(MaxTailAge + MaxTailAge/steps)
 			if used := w.Memory.UsedBytes(); used != 0 {
 				t.Errorf("%d idle logs hold %d bytes", count, used)
 			}
@@ -160,11 +160,11 @@ func TestFullVolumeKeepsBytesUntilTheyAreWritten(t *testing.T) {
 		l.add(1000)
 		pass(time.Minute)
 		l.checkLast(1000)
-		if err := l.buffer.Drain(); !errors.Is(err, ErrPostponed) || l.add(1) || l.failures.Load() == 0 {
+		if err := l.buffer.Drain(); !errors.Is(err, ErrTailPostponed) || l.add(1) || l.failures.Load() == 0 {
 			t.Fatalf("%v; the log has %d bytes, and heard of %d failures", err, l.end.Load(), l.failures.Load())
 		}
 		l.errno.Store(0)
-		pass(MaxAge)
+		pass(MaxTailAge)
 		if !l.complete() || !l.add(1) {
 			t.Error("the log did not go on when there was space")
 		}
@@ -177,12 +177,12 @@ func TestOtherFailuresAreFinal(t *testing.T) {
 			l := newLog(t, newWriter(t, 64<<20, network))
 			l.errno.Store(uintptr(errno))
 			l.add(1000)
-			pass(MaxAge)
+			pass(MaxTailAge)
 			l.errno.Store(0)
 			pass(time.Minute)
 			l.checkLast(1000)
 			err := l.buffer.Flush()
-			if !errors.Is(err, ErrFailed) || l.writes.Load() != 1 || l.failures.Load() != 1 {
+			if !errors.Is(err, ErrTailFailed) || l.writes.Load() != 1 || l.failures.Load() != 1 {
 				t.Errorf("%v: %v after %d writes and %d reports", errno, err, l.writes.Load(), l.failures.Load())
 			}
 		})

@@ -1,4 +1,4 @@
-package reclaim
+package segment
 
 import (
 	"context"
@@ -27,9 +27,9 @@ const (
 	reclaimFreeShare = 5
 )
 
-// Queue removes files and directories, large ones in the background and in the order of their coming. Any goroutine that may wait
+// Reclaimer removes files and directories, large ones in the background and in the order of their coming. Any goroutine that may wait
 // for a disk may call it. What can't be removed is logged, and left for the next start.
-type Queue struct {
+type Reclaimer struct {
 	// Busy says that commits go on, which a removal would delay. It is set before the first removal.
 	Busy func() bool
 
@@ -44,7 +44,7 @@ type Queue struct {
 
 // lane is the work of one log directory, with a goroutine of its own: a volume that is full waits for none that rests or hangs.
 type lane struct {
-	*Queue
+	*Reclaimer
 	logDir string
 	jobs   []job         // that wait; owner: Queue.mu
 	hurry  atomic.Bool   // files are unlinked whole
@@ -59,17 +59,17 @@ type job struct {
 	came  time.Time
 }
 
-// New makes an empty Queue that is never busy.
-func New(fsys vfs.FS, logger *slog.Logger) *Queue {
-	return &Queue{fs: fsys, logger: logger, lanes: map[string]*lane{}, Busy: func() bool { return false }}
+// NewReclaimer makes an empty Queue that is never busy.
+func NewReclaimer(fsys vfs.FS, logger *slog.Logger) *Reclaimer {
+	return &Reclaimer{fs: fsys, logger: logger, lanes: map[string]*lane{}, Busy: func() bool { return false }}
 }
 
 // Share makes the queue use fsys and remove every file whole. On a shared volume another broker may link a file at any moment,
 // also after a look at its link count, and a truncation would cut that broker's log. It is called before the first removal.
-func (q *Queue) Share(fsys vfs.FS) { q.fs, q.shared = fsys, true }
+func (q *Reclaimer) Share(fsys vfs.FS) { q.fs, q.shared = fsys, true }
 
 // Remove removes a partition's directory with all that it holds, or one of its files: before it returns, unless a file is large.
-func (q *Queue) Remove(path string) {
+func (q *Reclaimer) Remove(path string) {
 	large := q.largeFiles(path)
 	if len(large) == 0 {
 		q.RemoveNow(path)
@@ -80,7 +80,7 @@ func (q *Queue) Remove(path string) {
 	defer q.mu.Unlock()
 	l := q.lanes[logDir]
 	if l == nil {
-		l = &lane{Queue: q, logDir: logDir, done: make(chan struct{})}
+		l = &lane{Reclaimer: q, logDir: logDir, done: make(chan struct{})}
 		q.lanes[logDir] = l
 		go l.run()
 	}
@@ -88,17 +88,17 @@ func (q *Queue) Remove(path string) {
 }
 
 // RemoveNow is Remove without steps.
-func (q *Queue) RemoveNow(path string) {
+func (q *Reclaimer) RemoveNow(path string) {
 	if err := q.fs.RemoveAll(path); err != nil {
 		q.logger.Warn("cannot remove a deleted file; retrying at the next start", "path", path, "error", err)
 	}
 }
 
 // Hurry has what waits removed without steps, and does not wait for it.
-func (q *Queue) Hurry() { q.hurried("") }
+func (q *Reclaimer) Hurry() { q.hurried("") }
 
 // Flush is Hurry, and returns when all is gone or ctx has ended.
-func (q *Queue) Flush(ctx context.Context) {
+func (q *Reclaimer) Flush(ctx context.Context) {
 	for _, l := range q.hurried("") {
 		select {
 		case <-l.done:
@@ -108,14 +108,14 @@ func (q *Queue) Flush(ctx context.Context) {
 }
 
 // FlushDir is Flush of one log directory.
-func (q *Queue) FlushDir(logDir string) {
+func (q *Reclaimer) FlushDir(logDir string) {
 	for _, l := range q.hurried(filepath.Clean(logDir)) {
 		<-l.done
 	}
 }
 
 // hurried tells the lane of a log directory to hurry, of "" all, and returns them.
-func (q *Queue) hurried(logDir string) (lanes []*lane) {
+func (q *Reclaimer) hurried(logDir string) (lanes []*lane) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, l := range q.lanes {
@@ -128,7 +128,7 @@ func (q *Queue) hurried(logDir string) (lanes []*lane) {
 }
 
 // largeFiles passes over what it can't look at: the removal meets the same error, and tells it.
-func (q *Queue) largeFiles(path string) (large []string) {
+func (q *Reclaimer) largeFiles(path string) (large []string) {
 	entry, err := q.fs.Stat(path)
 	switch {
 	case err != nil:

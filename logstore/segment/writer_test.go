@@ -1,4 +1,4 @@
-package tail
+package segment
 
 import (
 	"runtime"
@@ -44,7 +44,7 @@ func TestSeveralWorkersWriteWhenManyLogsAreDue(t *testing.T) {
 					l.add(bytes)
 					logs = append(logs, l)
 				}
-				pass(MaxAge)
+				pass(MaxTailAge)
 				writing.Store(0)
 				close(releaseFirst)
 				synctest.Wait()

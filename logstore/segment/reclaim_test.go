@@ -1,4 +1,4 @@
-package reclaim
+package segment
 
 import (
 	"bytes"
@@ -25,7 +25,7 @@ var content = bytes.Repeat([]byte{'x'}, int(2*vfs.LargestFolioBytes+1000))
 // disk is the real one, on which each cut takes a millisecond of a synctest bubble's time, with one log in a directory.
 type disk struct {
 	vfs.FS
-	q         *Queue
+	q         *Reclaimer
 	dir, log  string
 	percent   int64         // free
 	failure   error         // of each cut
@@ -100,7 +100,7 @@ func onDisk(t *testing.T, name string, test func(*testing.T, *disk)) {
 			t.Skipf("no leases in %s: %v", d.dir, refused)
 		}
 		synctest.Test(t, func(t *testing.T) {
-			d.q, d.began = New(d, slog.New(slog.NewTextHandler(&d.complaint, nil))), time.Now()
+			d.q, d.began = NewReclaimer(d, slog.New(slog.NewTextHandler(&d.complaint, nil))), time.Now()
 			d.q.Busy = func() bool { return true }
 			test(t, d)
 			if (d.complaint.Len() > 0) != (d.failure != nil) {

@@ -1,4 +1,6 @@
-// Package tail keeps the newest bytes of a log in pooled memory.
+package segment
+
+// MERGED tail keeps the newest bytes of a log in pooled memory.
 //
 // # The problem
 //
@@ -23,7 +25,7 @@
 //  5. A buffered byte stays in memory and readable until it is in the file, also if the volume is
 //     full. It is dropped only with its segment, when that is deleted or the log is closed or
 //     recovered.
-//  6. A byte is buffered for at most about MaxAge while the volume takes writes.
+//  6. A byte is buffered for at most about MaxTailAge while the volume takes writes.
 //  7. The bytes of a chunk never change while somebody can read them. Readers take no lock.
 //  8. Every chunk is counted in the memory budget. An idle log has none.
 //
@@ -34,7 +36,7 @@
 //  2. If they do not fit, a new chunk takes over what is still needed: the bytes that are buffered,
 //     not committed, or about to be read. The tail is thus contiguous, so one write or one slice
 //     covers it. Readers keep the old chunk for as long as they copy from it.
-//  3. The Writer writes a buffer when it has flushBytes, and in any case once in MaxAge. It takes
+//  3. The Writer writes a buffer when it has flushBytes, and in any case once in MaxTailAge. It takes
 //     the chunk from a log that was idle for that long, and from any log while memory is short.
 //     Several workers write different buffers at a time.
 //  4. An append that gets no memory writes to the file, on a goroutine that may wait for it.
@@ -44,4 +46,3 @@
 // docs/dev/architecture.md has the lock order.
 //
 // Only writeMu is held while the file is written. Append does not take it.
-package tail
