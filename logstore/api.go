@@ -6,8 +6,8 @@ import (
 
 	"kaas/internal/budget"
 	"kaas/internal/vfs"
-	"kaas/logstore/cleaner"
 	"kaas/logstore/commit"
+	"kaas/logstore/compaction"
 	"kaas/logstore/index"
 	"kaas/logstore/logconfig"
 	"kaas/logstore/partition"
@@ -57,7 +57,7 @@ type Options struct {
 }
 
 // CleanerOptions configure compaction.
-type CleanerOptions = cleaner.Options
+type CleanerOptions = compaction.Options
 
 // Config is the effective configuration of one partition.
 type Config = logconfig.Config

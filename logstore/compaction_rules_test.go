@@ -10,9 +10,10 @@ import (
 	"time"
 
 	"kaas/codec/batch"
+	"kaas/internal/clock"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
-	"kaas/logstore/cleaner"
+	"kaas/logstore/compaction"
 	"kaas/logstore/segment"
 )
 
@@ -63,7 +64,7 @@ func TestDedupeBufferBoundsARound(t *testing.T) {
 	t.Parallel()
 	const slots = 12
 	h := start(t, inMemory(t), func(o *Options) {
-		o.Cleaner = CleanerOptions{Disabled: true, DedupeBufferBytes: slots * cleaner.SlotBytes}
+		o.Cleaner = CleanerOptions{Disabled: true, DedupeBufferBytes: slots * compaction.SlotBytes}
 	})
 	p := h.partition("c", compacted)
 	for n := range 120 {
@@ -101,7 +102,7 @@ func TestDedupeBufferBoundsARound(t *testing.T) {
 // TestThrottleHoldsItsRate: never faster than the rate, whatever the machine does.
 func TestThrottleHoldsItsRate(t *testing.T) {
 	t.Parallel()
-	throttle := cleaner.NewThrottle(1 << 20)
+	throttle := clock.NewThrottle(1 << 20)
 	began := time.Now()
 	for range 20 {
 		if err := throttle.Wait(context.Background(), 10<<10); err != nil {

@@ -17,7 +17,6 @@ import (
 	"kaas/internal/storage/fence"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/cleaner"
 	"kaas/logstore/commit"
 	"kaas/logstore/compaction"
 	"kaas/logstore/dirmove"
@@ -47,7 +46,7 @@ const (
 type Counters struct {
 	segment.LookupCounters
 	commit.Counters
-	cleaner.Totals
+	compaction.Totals
 	partition.ValidationCounters
 	// Bytes scanned by recoveries, and bytes cut off torn tails.
 	RecoveredBytes, CutBytes atomic.Int64

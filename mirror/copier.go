@@ -26,7 +26,6 @@ import (
 	"kaas/internal/budget"
 	"kaas/internal/clock"
 	"kaas/logstore"
-	"kaas/logstore/cleaner"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/mirror/report"
@@ -73,7 +72,7 @@ type Copier struct {
 	o            Options
 	topics       selector
 	groups       selector
-	throttle     *cleaner.Throttle
+	throttle     *clock.Throttle
 	syncInterval time.Duration
 	first        *source // nil without mirror.source.config
 
@@ -107,7 +106,7 @@ type Copier struct {
 func New(o Options) (*Copier, error) {
 	c := &Copier{
 		o:            o,
-		throttle:     cleaner.NewThrottle(float64(o.Config.MirrorMaxBytesPerSecond)),
+		throttle:     clock.NewThrottle(float64(o.Config.MirrorMaxBytesPerSecond)),
 		syncInterval: clock.FromMillis(o.Config.MirrorSyncIntervalMs),
 		wakeLocal:    make(chan struct{}, 1),
 		wakeWatcher:  make(chan struct{}, 1),

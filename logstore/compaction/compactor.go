@@ -12,7 +12,6 @@ import (
 	"kaas/internal/budget"
 	"kaas/internal/clock"
 	"kaas/internal/contain"
-	"kaas/logstore/cleaner"
 	"kaas/logstore/partition"
 )
 
@@ -23,8 +22,8 @@ const maxRolled = 64
 type Compactor struct {
 	jobs     iter.Seq[*Job]
 	memory   *budget.Share
-	totals   *cleaner.Totals
-	throttle *cleaner.Throttle
+	totals   *Totals
+	throttle *clock.Throttle
 	ctx      context.Context
 	cancel   context.CancelFunc
 	threads  sync.WaitGroup
@@ -33,7 +32,7 @@ type Compactor struct {
 	mu    sync.Mutex
 	ended *sync.Cond // a round has ended; uses mu
 	// +checklocks:mu
-	options cleaner.Options
+	options Options
 	// +checklocks:mu
 	running int // threads
 	// +checklocks:mu
@@ -65,13 +64,13 @@ func (j *Job) Uncleanable() bool { return j.uncleanable.Load() }
 
 // New returns a compactor for the jobs that the iterator yields each time. Its rounds take their
 // buffers from memory, and are counted in totals.
-func New(o cleaner.Options, jobs iter.Seq[*Job], memory *budget.Share, totals *cleaner.Totals) *Compactor {
+func New(o Options, jobs iter.Seq[*Job], memory *budget.Share, totals *Totals) *Compactor {
 	o.SetDefaults()
 	c := &Compactor{
 		jobs:     jobs,
 		memory:   memory,
 		totals:   totals,
-		throttle: cleaner.NewThrottle(o.IOMaxBytesPerSecond),
+		throttle: clock.NewThrottle(o.IOMaxBytesPerSecond),
 		rolled:   make(chan *Job, maxRolled),
 		options:  o,
 		changed:  make(chan struct{}),
@@ -98,7 +97,7 @@ func (c *Compactor) Stop() { c.cancel() }
 func (c *Compactor) Wait() { c.threads.Wait() }
 
 // SetOptions changes all options except Disabled. A running round obeys only the new I/O rate.
-func (c *Compactor) SetOptions(o cleaner.Options) {
+func (c *Compactor) SetOptions(o Options) {
 	o.SetDefaults()
 	c.throttle.SetRate(o.IOMaxBytesPerSecond)
 	c.mu.Lock()
@@ -111,7 +110,7 @@ func (c *Compactor) SetOptions(o cleaner.Options) {
 }
 
 // Options returns those in force, with their defaults.
-func (c *Compactor) Options() cleaner.Options {
+func (c *Compactor) Options() Options {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.options
@@ -202,7 +201,7 @@ func (c *Compactor) sleep(backoffEnd <-chan time.Time, changed <-chan struct{}) 
 // the round has failed.
 func (c *Compactor) CleanDirtiest() bool {
 	var best *Job
-	var bestPlan cleaner.Plan
+	var bestPlan Plan
 	for j := range c.jobs {
 		plan, ok := c.Plan(j)
 		if ok && plan.Due && (best == nil || plan.DirtyRatio > bestPlan.DirtyRatio) {
@@ -219,7 +218,7 @@ func (c *Compactor) CleanDirtiest() bool {
 	defer c.End(best)
 	limit := best.log.Config().MaxDecompressedBytes
 	err := best.contain(func() error { return c.Round(ctx, best, bestPlan) })
-	if cleaner.Unreadable(err) {
+	if Unreadable(err) {
 		best.uncleanable.Store(true)
 	}
 	if err == nil {

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"kaas/logstore/cleaner"
 	"kaas/logstore/partition"
 )
 
@@ -21,7 +20,7 @@ func TestOnlyARecentlyCompactedLogWakesAThread(t *testing.T) {
 		"a backoff ago":      {clock.UpMs() - backoffMs, 0},
 		"within the backoff": {clock.UpMs() - backoffMs + 1, maxRolled},
 	} {
-		compactor := New(cleaner.Options{BackoffMs: backoffMs}, nil, nil, nil)
+		compactor := New(Options{BackoffMs: backoffMs}, nil, nil, nil)
 		var j Job
 		j.Init(log)
 		j.compactedMs.Store(c.compactedMs)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 
-	"kaas/logstore/cleaner"
 	"kaas/logstore/partition"
 	"kaas/logstore/segment"
 )
@@ -15,7 +14,7 @@ var ErrRemoteSegments = errors.New("it has remote segments; delete them with " +
 	"remote.storage.enable=false and remote.log.delete.on.disable=true")
 
 // Plan says what a round of j would do. ok is false if none can begin now.
-func (c *Compactor) Plan(j *Job) (plan cleaner.Plan, ok bool) {
+func (c *Compactor) Plan(j *Job) (plan Plan, ok bool) {
 	l := j.log
 	config, list := l.Config(), l.Segments()
 	if !config.CleanupCompact || len(list.All) < 2 || l.Err() != nil {
@@ -49,11 +48,11 @@ func (c *Compactor) Plan(j *Job) (plan cleaner.Plan, ok bool) {
 }
 
 // describe looks up the times of segments only where a lag is configured.
-func describe(l *partition.Log, config *partition.Config, list *segment.List) (cleaner.Log, error) {
+func describe(l *partition.Log, config *partition.Config, list *segment.List) (Log, error) {
 	if l.Synced() < list.Active().BaseOffset {
 		l.Files().Sync() // a relaxed flush policy, or the journal, may leave that undone for long
 	}
-	described := cleaner.Log{
+	described := Log{
 		LogStartOffset:         l.LogStartOffset(),
 		StableOffset:           min(l.LastStableOffset(), l.Synced()),
 		CleanedTo:              l.Progress.CleanedTo.Load(),
@@ -64,7 +63,7 @@ func describe(l *partition.Log, config *partition.Config, list *segment.List) (c
 	}
 	hasLag := config.MinCompactionLagMs > 0 || config.MaxCompactionLagMs < math.MaxInt64
 	for g := range l.Reader().Segments(list.All[0].BaseOffset) {
-		s := cleaner.Segment{
+		s := Segment{
 			BaseOffset:       g.BaseOffset,
 			EndOffset:        g.EndOffset.Load(),
 			SizeBytes:        g.SizeBytes.Load(),

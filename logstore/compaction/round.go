@@ -9,7 +9,6 @@ import (
 	"kaas/internal/contain"
 	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
-	"kaas/logstore/cleaner"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/partition"
@@ -19,9 +18,9 @@ import (
 )
 
 // Round carries out a plan, between Begin and End. It matches Kafka's Cleaner.doClean.
-func (c *Compactor) Round(ctx context.Context, j *Job, plan cleaner.Plan) (err error) {
+func (c *Compactor) Round(ctx context.Context, j *Job, plan Plan) (err error) {
 	l, o := j.log, c.Options()
-	r := cleaner.Round{LoadFactor: o.LoadFactor, Throttle: c.throttle, Aborted: abortedOf{l.Reader()}}
+	r := Round{LoadFactor: o.LoadFactor, Throttle: c.throttle, Aborted: abortedOf{l.Reader()}}
 	roundBytes := r.Size(o, c.memory.LimitBytes())
 	if err := c.memory.Wait(ctx, roundBytes); err != nil {
 		return err
@@ -96,7 +95,7 @@ func (a abortedOf) AbortedTransactions(from, to int64,
 // holdCleanable takes references to the segments that a round may touch, oldest first. The caller
 // releases held, also after an error.
 func holdCleanable(l *partition.Log,
-	plan cleaner.Plan) (held []*segment.Segment, sources []cleaner.Source, err error) {
+	plan Plan) (held []*segment.Segment, sources []Source, err error) {
 	edit := l.BeginEditAnyway() // an idle segment could otherwise be replaced before it is held
 	defer edit.End()
 	for _, g := range l.Segments().All {
@@ -107,7 +106,7 @@ func holdCleanable(l *partition.Log,
 			return held, nil, l.Wrap(partition.ErrClosed)
 		}
 		held = append(held, g)
-		source := cleaner.Source{
+		source := Source{
 			Open:      g.OpenAgain,
 			Name:      g.Path(layout.LogSuffix),
 			SizeBytes: g.SizeBytes.Load(),
@@ -125,7 +124,7 @@ func holdCleanable(l *partition.Log,
 
 // groupBelow returns the lengths of the groups that become one segment each, in a round up to end.
 func groupBelow(held []*segment.Segment, end int64, c *partition.Config, maxAborted int64) ([]int, error) {
-	var planned []cleaner.Segment
+	var planned []Segment
 	for _, g := range held {
 		if g.BaseOffset >= end {
 			break
@@ -134,7 +133,7 @@ func groupBelow(held []*segment.Segment, end int64, c *partition.Config, maxAbor
 		if err != nil {
 			return nil, partition.StorageError(err)
 		}
-		planned = append(planned, cleaner.Segment{
+		planned = append(planned, Segment{
 			BaseOffset: g.BaseOffset,
 			EndOffset:  g.EndOffset.Load(),
 			SizeBytes:  g.SizeBytes.Load(),
@@ -143,12 +142,12 @@ func groupBelow(held []*segment.Segment, end int64, c *partition.Config, maxAbor
 		})
 	}
 	maxIndexBytes := int64(max(c.SegmentIndexBytes, 16))
-	return cleaner.Group(planned, int64(c.SegmentBytes), maxIndexBytes, maxAborted), nil
+	return Group(planned, int64(c.SegmentBytes), maxIndexBytes, maxAborted), nil
 }
 
 // cleanGroup writes what is left of a group as one segment, and puts that in the group's place.
-func (j *Job) cleanGroup(ctx context.Context, r *cleaner.Round, group []*segment.Segment,
-	sources []cleaner.Source) error {
+func (j *Job) cleanGroup(ctx context.Context, r *Round, group []*segment.Segment,
+	sources []Source) error {
 	l := j.log
 	g := segment.New(l.Env.Segments, l.Path(), group[0].BaseOffset)
 	f, err := l.Env.FS.OpenFile(g.Path(layout.LogSuffix)+layout.CleanedSuffix, vfs.Create|vfs.Truncate)
@@ -156,18 +155,18 @@ func (j *Job) cleanGroup(ctx context.Context, r *cleaner.Round, group []*segment
 		return err
 	}
 	g.SetFile(f)
-	out := cleaner.Output{File: f, BaseOffset: g.BaseOffset}
+	out := Output{Cleaned: segment.Cleaned{File: f}, BaseOffset: g.BaseOffset}
 	out.IndexInterval = l.Env.Memory.IndexIntervalBytes(l.Config(), partition.SizeOf(group))
 	changed := false // g is complete, and differs from the group
 	err = j.contain(func() error {
 		if err := r.Clean(ctx, sources, nil, &out); err != nil || len(group) == 1 && !out.Changed {
 			return err
 		}
-		if err := g.WriteCleaned(&out); err != nil {
+		if err := g.WriteCleaned(&out.Cleaned); err != nil {
 			return err
 		}
 		contain.Point("cleaned segment", l.Topic)
-		g.TakeOver(&out, group[len(group)-1])
+		g.TakeOver(&out.Cleaned, group[len(group)-1])
 		changed = true
 		return nil
 	})
@@ -183,7 +182,7 @@ func (j *Job) cleanGroup(ctx context.Context, r *cleaner.Round, group []*segment
 
 // inspectLastRead returns a function for the result of a round. If a batch could not be read, it has
 // the segment scrubbed that the round has opened last, so that consumers do not get that batch.
-func inspectLastRead(ctx context.Context, l *partition.Log, held []*segment.Segment, sources []cleaner.Source) func(error) {
+func inspectLastRead(ctx context.Context, l *partition.Log, held []*segment.Segment, sources []Source) func(error) {
 	var last *segment.Segment
 	for i, g := range held {
 		sources[i].Open = func() (vfs.File, error) {
@@ -192,7 +191,7 @@ func inspectLastRead(ctx context.Context, l *partition.Log, held []*segment.Segm
 		}
 	}
 	return func(err error) {
-		if last != nil && cleaner.Unreadable(err) {
+		if last != nil && Unreadable(err) {
 			scrub.Inspect(ctx, l, last.BaseOffset, last.EndOffset.Load())
 		}
 	}

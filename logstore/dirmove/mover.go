@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"sync"
 
+	"kaas/internal/clock"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
 	"kaas/logstore/partition"
 	"kaas/logstore/reopen"
@@ -31,7 +31,7 @@ type Store interface {
 // Mover runs the moves of a store, each on a goroutine.
 type Mover struct {
 	store    Store
-	throttle *cleaner.Throttle
+	throttle *clock.Throttle
 	ctx      context.Context
 	cancel   context.CancelFunc
 	work     sync.WaitGroup
@@ -43,7 +43,7 @@ type Mover struct {
 
 // New returns a mover that copies at most so many bytes a second. 0 is no limit.
 func New(store Store, bytesPerSecond float64) *Mover {
-	m := &Mover{store: store, throttle: cleaner.NewThrottle(bytesPerSecond), moves: map[*partition.Log]*move{}}
+	m := &Mover{store: store, throttle: clock.NewThrottle(bytesPerSecond), moves: map[*partition.Log]*move{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }

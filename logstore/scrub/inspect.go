@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"kaas/internal/base/logscan"
+	"kaas/internal/clock"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/cleaner"
 	"kaas/logstore/layout"
 	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
@@ -118,7 +118,7 @@ func save(env *partition.Env, dir string, segments []*segment.Segment) {
 type verifier struct {
 	walker logscan.Walker
 	// throttle and onRead are set for the background scrub.
-	throttle *cleaner.Throttle
+	throttle *clock.Throttle
 	onRead   func(bytes int)
 }
 

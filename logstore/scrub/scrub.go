@@ -15,7 +15,6 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/internal/crc32c"
-	"kaas/logstore/cleaner"
 	"kaas/logstore/partition"
 )
 
@@ -40,7 +39,7 @@ type Scrubber struct {
 
 // Run verifies every sealed segment once per interval, until ctx ends.
 func (s *Scrubber) Run(ctx context.Context, interval time.Duration, bytesPerSecond int64) {
-	s.verifier.throttle = cleaner.NewThrottle(float64(bytesPerSecond))
+	s.verifier.throttle = clock.NewThrottle(float64(bytesPerSecond))
 	s.verifier.onRead = func(bytes int) { s.ReadBytes.Add(int64(bytes)) }
 	slotMs := max(interval.Milliseconds()/slots, 1)
 	slotLength := clock.FromMillis(slotMs)

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 
 	"kaas/internal/vfs"
-	"kaas/logstore/cleaner"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 )
@@ -95,8 +94,18 @@ func (g *Segment) writeIndex(suffix string, b []byte, at int64) error {
 	return err
 }
 
+// Cleaned is a segment that compaction has written.
+type Cleaned struct {
+	File           vfs.File
+	SizeBytes      int64
+	Index          *index.Writable
+	Aborted        []index.AbortedTxn
+	MaxTimestampMs int64 // -1: no record
+	MaxTimestampAt int64
+}
+
 // WriteCleaned makes the new files durable under their temporary names.
-func (g *Segment) WriteCleaned(o *cleaner.Output) error {
+func (g *Segment) WriteCleaned(o *Cleaned) error {
 	if err := o.File.Datasync(); err != nil {
 		return err
 	}
@@ -116,7 +125,7 @@ func (g *Segment) WriteCleaned(o *cleaner.Output) error {
 }
 
 // TakeOver sets what a sealed segment knows of itself. Nobody else has it yet.
-func (g *Segment) TakeOver(o *cleaner.Output, last *Segment) {
+func (g *Segment) TakeOver(o *Cleaned, last *Segment) {
 	g.SizeBytes.Store(o.SizeBytes)
 	g.EndOffset.Store(last.EndOffset.Load())
 	g.Sealed.Store(true)

@@ -1,4 +1,4 @@
-package cleaner
+package compaction
 
 // Segment is what planning knows of one segment.
 type Segment struct {

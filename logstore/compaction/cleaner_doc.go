@@ -1,4 +1,6 @@
-// Package cleaner decides what compaction keeps of a log, and writes it: the map of each key's newest offset, the fate of
+package compaction
+
+// MERGED cleaner decides what compaction keeps of a log, and writes it: the map of each key's newest offset, the fate of
 // each batch and record, transactions and their markers, the grouping of segments, the choice of the next log, the
 // throttle. It matches Kafka's Cleaner, LogCleanerManager, SkimpyOffsetMap and MemoryRecords.filterTo.
 //
@@ -6,4 +8,3 @@
 // leaves and who still reads the old ones is logstore's (docs/dev/formats/operations.md).
 //
 // It owns no goroutines. A Round belongs to one goroutine. Throttle.mu is a leaf.
-package cleaner

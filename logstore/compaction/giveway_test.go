@@ -1,4 +1,4 @@
-package cleaner
+package compaction
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/vfs"
+	"kaas/logstore/segment"
 )
 
 // TestTurn: a turn ends when its time is over and not before, whatever the work consists of.
@@ -89,7 +90,7 @@ func TestRoundGivesWay(t *testing.T) {
 			t.Fatal(err)
 		}
 		ofMap = offers
-		o := Output{File: write("/d/out", nil), IndexInterval: 4096}
+		o := Output{Cleaned: segment.Cleaned{File: write("/d/out", nil)}, IndexInterval: 4096}
 		if err := r.Clean(context.Background(), source, nil, &o); err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package cleaner
+package compaction
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"kaas/logstore/index"
 	"kaas/logstore/logfile"
 	"kaas/logstore/producer"
+	"kaas/logstore/segment"
 )
 
 // cleanerSyncBytes is how much a cleaner writes between two syncs: commits of producers wait for what is not synced.
@@ -40,7 +41,7 @@ type Round struct {
 	DedupeBytes       int64   // memory of the map
 	LoadFactor        float64 // how full it may get
 	BufferBytes       int     // of reads and writes
-	Throttle          *Throttle
+	Throttle          *clock.Throttle
 	// Producers are the last batches of the producers that the log knows.
 	Producers map[int64]producer.LastBatch
 	// MaxRecordBytes is max.decompressed.message.bytes: a larger record fails the round, as in Kafka. 0: no limit.
@@ -177,15 +178,10 @@ func (r *Round) mapSource(ctx context.Context, sc *logfile.Scanner, from int64, 
 
 // Output is the segment that Clean writes.
 type Output struct {
-	File           vfs.File
-	BaseOffset     int64
-	IndexInterval  int64
-	SizeBytes      int64
-	Index          *index.Writable
-	Aborted        []index.AbortedTxn
-	MaxTimestampMs int64 // -1: no record
-	MaxTimestampAt int64
-	Changed        bool // some batch is gone or not what it was
+	segment.Cleaned
+	BaseOffset    int64
+	IndexInterval int64
+	Changed       bool // some batch is gone or not what it was
 
 	unsynced int64 // bytes since the last sync
 }

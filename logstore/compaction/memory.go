@@ -1,4 +1,4 @@
-package cleaner
+package compaction
 
 const (
 	// batchesBytes is for the batch that a round reads and the one that it writes, at the default
