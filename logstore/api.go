@@ -13,7 +13,6 @@ import (
 	"kaas/logstore/partition"
 	"kaas/logstore/remotelog"
 	"kaas/logstore/segment"
-	"kaas/logstore/validate"
 )
 
 // Options configure a Store. Zero values mean the defaults named at each field.
@@ -80,7 +79,7 @@ type RecoveryListener interface {
 // The types of appends and reads, under the names that callers of a Store use.
 type (
 	Origin          = partition.Origin
-	Checked         = validate.Checked
+	Checked         = partition.Checked
 	AppendOptions   = partition.AppendOptions
 	AppendResult    = partition.AppendResult
 	Waiter          = commit.Waiter

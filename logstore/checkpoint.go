@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"kaas/internal/contain"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -22,7 +21,7 @@ func (s *Store) checkpoint() {
 	dirty := map[*logDir]bool{}
 	paced(s.logs(), s.checkpointWithin(), func(l *partition.Log) {
 		gone := failIfDirectoryIsGone(l) // the inventory then needs its end offset
-		changed, err := checkpointer.Advance(l)
+		changed, err := partition.AdvanceRecoveryPoint(l)
 		if err != nil {
 			l.Logger().Warn("partition left out of the checkpoint", "error", err)
 		}

@@ -9,10 +9,10 @@ import (
 	"sync"
 
 	"kaas/internal/parallel"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // Close flushes, writes checkpoints and snapshots and marks the shutdown as clean. When something fails the mark is not
@@ -112,7 +112,7 @@ func (s *Store) finishAll(ctx context.Context, all []*Partition) (ends map[*logD
 	}
 	var mu sync.Mutex // guards ends and errs
 	finish := func(p *Partition) {
-		line, err := checkpointer.Finish(&p.Log)
+		line, err := partition.FinalCheckpoint(&p.Log)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // cleanNow runs one round, whatever the dirty ratio is; false: there was nothing to clean.
@@ -576,7 +576,7 @@ func TestCrashInCompaction(t *testing.T) {
 		put(t, p, keyed(0, now, fmt.Sprint("fill", round, "=", strings.Repeat("f", 450))))
 		want[fmt.Sprint("fill", round)] = strings.Repeat("f", 450)
 		end = p.LogEndOffset()
-		if err := checkpointer.WriteSeals(&p.Log); err != nil {
+		if err := partition.WriteSeals(&p.Log); err != nil {
 			t.Fatal(err)
 		}
 		armed.Store(true)

@@ -17,11 +17,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // claiming lets a batch say that it has count records.
@@ -656,7 +656,7 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 		}
 	}
 	await(t, p, 2500)
-	if err := checkpointer.WriteSeals(&p.Log); err != nil {
+	if err := partition.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	g := p.Segments().All[0]
@@ -687,7 +687,7 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := checkpointer.WriteSeals(&p.Log); err != nil {
+	if err := partition.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	if st, err := fsys.Stat(g.Path(layout.IndexSuffix)); err != nil || st.SizeBytes > 100 {

@@ -8,7 +8,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/clock"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/partition"
 )
@@ -51,7 +50,7 @@ func TestEditOfAFailedLogChangesNothing(t *testing.T) {
 	p := h.partition("t")
 	put(t, p, records("a"))
 	succeed(t, roll(p, h.s.nowMs()))
-	succeed(t, checkpointer.WriteSeals(&p.Log))
+	succeed(t, partition.WriteSeals(&p.Log))
 	before := p.Segments()
 	edit, err := p.BeginEdit()
 	succeed(t, err)

@@ -7,19 +7,18 @@ import (
 	"kaas/logstore/partition"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
-	"kaas/logstore/validate"
 )
 
 // Errors that Append, Read and their like return, wrapped with topic and partition.
 var (
-	ErrCorruptMessage         = validate.ErrCorruptMessage
-	ErrWrongCRC               = validate.ErrWrongCRC
-	ErrMessageTooLarge        = validate.ErrMessageTooLarge
-	ErrBatchTooLarge          = validate.ErrBatchTooLarge
-	ErrInvalidRecord          = validate.ErrInvalidRecord
-	ErrInvalidTimestamp       = validate.ErrInvalidTimestamp
-	ErrUnsupportedMagic       = validate.ErrUnsupportedMagic
-	ErrUnsupportedCompression = validate.ErrUnsupportedCompression
+	ErrCorruptMessage         = partition.ErrCorruptMessage
+	ErrWrongCRC               = partition.ErrWrongCRC
+	ErrMessageTooLarge        = partition.ErrMessageTooLarge
+	ErrBatchTooLarge          = partition.ErrBatchTooLarge
+	ErrInvalidRecord          = partition.ErrInvalidRecord
+	ErrInvalidTimestamp       = partition.ErrInvalidTimestamp
+	ErrUnsupportedMagic       = partition.ErrUnsupportedMagic
+	ErrUnsupportedCompression = partition.ErrUnsupportedCompression
 	ErrOutOfOrderSequence     = producer.ErrOutOfOrderSequence
 	ErrInvalidProducerEpoch   = producer.ErrInvalidProducerEpoch
 	ErrUnknownProducer        = errors.New("unknown producer id")
@@ -40,6 +39,6 @@ var (
 
 // RecordError says what is wrong with one record of a refused batch, RejectedError what is wrong with the batch.
 type (
-	RecordError   = validate.RecordError
-	RejectedError = validate.RejectedError
+	RecordError   = partition.RecordError
+	RejectedError = partition.RejectedError
 )

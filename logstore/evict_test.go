@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/compaction"
 	"kaas/logstore/layout"
@@ -362,7 +361,7 @@ func faultyLog(t *testing.T, count int, change ...func(*Options)) (l *tieredLog,
 			return nil
 		}}
 	})...)
-	succeed(t, checkpointer.WriteSeals(&l.p.Log))
+	succeed(t, partition.WriteSeals(&l.p.Log))
 	return l, func(f func(vfs.Op) error) { fault.Store(&f) }
 }
 

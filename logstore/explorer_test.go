@@ -17,11 +17,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 var exploreLimit = flag.Int("explore.limit", 4, "outcomes that the crash explorer looks at for each crash point; beyond it half are enumerated, half drawn")
@@ -617,7 +617,7 @@ func dirty(t *testing.T, x *explorer) (h *harness, p *Partition) {
 		await(t, p, r.LastOffset+2)
 	}
 	end = p.LogEndOffset()
-	if err := checkpointer.WriteSeals(&p.Log); err != nil {
+	if err := partition.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	return h, p

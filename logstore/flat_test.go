@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 	"kaas/logstore/retention"
 )
 
@@ -64,7 +64,7 @@ func TestNobodyWaitsForRetentionOrCompaction(t *testing.T) {
 			for i := range 20 {
 				put(t, p, keyed(0, h.s.nowMs(), fmt.Sprintf("k%d=%d", i%3, i)))
 			}
-			if err := checkpointer.WriteSeals(&p.Log); err != nil {
+			if err := partition.WriteSeals(&p.Log); err != nil {
 				t.Fatal(err)
 			}
 			h.partition("t", func(c *Config) { config(c); c.SegmentBytes = 1 << 20; tc.config(c) })

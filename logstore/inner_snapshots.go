@@ -3,7 +3,7 @@ package logstore
 import (
 	"time"
 
-	"kaas/internal/storage/checkpointer"
+	"kaas/logstore/partition"
 )
 
 // A takeover reads and copies what follows a log's newest producer snapshot. These constants decide
@@ -45,7 +45,7 @@ func (s *Store) writeInnerSnapshots(bytes int64) {
 			continue
 		}
 		edit := p.BeginEditAnyway() // the directory keeps its name meanwhile
-		err := checkpointer.WriteInnerSnapshot(&p.Log)
+		err := partition.WriteInnerSnapshot(&p.Log)
 		edit.End()
 		if err != nil && s.fence.Err() == nil {
 			s.shared.warnings.Warn(p.Logger(), "producer snapshot not written; a takeover reads more", "error", err)

@@ -1,18 +1,16 @@
 package logstore
 
 import (
-	"kaas/internal/storage/checkpointer"
-	"kaas/logstore/janitor"
 	"kaas/logstore/partition"
 	"kaas/logstore/retention"
 )
 
 // newJanitor is what is done in the background, and when.
-func newJanitor(s *Store) *janitor.Janitor[*partition.Log] {
+func newJanitor(s *Store) *partition.Janitor[*partition.Log] {
 	o := &s.options
-	return janitor.New(s.segments, janitor.Chores[*partition.Log]{
+	return partition.NewJanitor(s.segments, partition.Chores[*partition.Log]{
 		WriteOut: func(l *partition.Log) {
-			if err := checkpointer.WriteSeals(l); err != nil {
+			if err := partition.WriteSeals(l); err != nil {
 				l.Logger().Warn("cannot write the indexes of a sealed segment; retrying at the next checkpoint", "error", err)
 			}
 			s.compactor.Rolled(&partitionOf(l).Compaction)
@@ -62,7 +60,7 @@ func (s *Store) ApplyRetention() {
 // rewriteIndexes writes the files of the indexes that were rebuilt in memory.
 func (s *Store) rewriteIndexes() {
 	for _, p := range s.All() {
-		if err := checkpointer.RewriteIndexes(&p.Log); err != nil {
+		if err := partition.RewriteIndexes(&p.Log); err != nil {
 			p.Logger().Warn("rebuilt index not written; it is used from memory", "error", err)
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
@@ -273,7 +272,7 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	if err := roll(p, h.s.nowMs()); err != nil {
 		t.Error(err)
 	}
-	if err := checkpointer.WriteSeals(&p.Log); err != nil { // it syncs the directory, too
+	if err := partition.WriteSeals(&p.Log); err != nil { // it syncs the directory, too
 		t.Fatal(err)
 	}
 	if got := ask(); got != commit.Files {

@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
 )
 
@@ -31,7 +31,7 @@ func writePayments(t *testing.T, p *Partition, count int) {
 	for range count {
 		await(t, p, put(t, p, bytes.Clone(payment)).LastOffset+1)
 	}
-	testutil.Must(t, checkpointer.WriteSeals(&p.Log))
+	testutil.Must(t, partition.WriteSeals(&p.Log))
 }
 
 // flipBits changes the byte at a position of a segment. A second call undoes that.

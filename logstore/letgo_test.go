@@ -15,9 +15,9 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/limits"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
+	"kaas/logstore/partition"
 )
 
 // unsynced is a file system that syncs nothing.
@@ -204,7 +204,7 @@ func TestLetGoBesideCompaction(t *testing.T) {
 		}
 		put(t, p, keyed(batch.None, ms, fmt.Sprint("k=", i)))
 	}
-	if err := checkpointer.WriteSeals(&p.Log); err != nil {
+	if err := partition.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := p.DeleteRecords(1); err != nil { // within the first segment: a round looks up where it begins

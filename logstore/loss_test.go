@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
 )
 
@@ -141,7 +141,7 @@ func (l loss) fill(t testing.TB, h *harness) (dir string) {
 		put(t, p, produced(7, 0, int32(i), false, fmt.Sprint(i)))
 		awaitWriteBack(t, p.logDir().Commits) // a full journal would be passed by
 	}
-	succeed(t, checkpointer.WriteSeals(&p.Log))
+	succeed(t, partition.WriteSeals(&p.Log))
 	return p.Path()
 }
 
@@ -275,7 +275,7 @@ func exploreLoss(l loss) func(t *testing.T, x *explorer) {
 		}
 		x.armed.Store(true)
 		h.open()
-		succeed(t, checkpointer.WriteSeals(&h.partition("t").Log))
+		succeed(t, partition.WriteSeals(&h.partition("t").Log))
 		x.disarm()
 	}
 }
@@ -309,7 +309,7 @@ func TestTransactionsAcrossAGap(t *testing.T) {
 		put(t, p, produced(0, 0, 1, true, "next"))
 		endTxn(t, p, 0, 0, true)
 		endTxn(t, p, 2, 0, true)
-		succeed(t, checkpointer.WriteSeals(&p.Log))
+		succeed(t, partition.WriteSeals(&p.Log))
 		h.kill()
 		tc.do(t, m, "/data/t-0")
 		withoutSnapshots := func() { h.kill(); removeMatching(t, m, "/data/t-0", "*.snapshot"); h.open() }
@@ -358,7 +358,7 @@ func TestGapsOfCompaction(t *testing.T) {
 		for i := range 40 {
 			put(t, p, keyed(batch.None, 1000, fmt.Sprint("k", i%25, "=", i)))
 		}
-		succeed(t, checkpointer.WriteSeals(&p.Log))
+		succeed(t, partition.WriteSeals(&p.Log))
 		if !cleanNow(t, p) {
 			t.Fatal("nothing was cleaned")
 		}

@@ -10,7 +10,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/budget"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
@@ -298,7 +297,7 @@ func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 	for step, change := range changes {
 		change()
 		p = h.partition("t")
-		if err := checkpointer.WriteSeals(&p.Log); err != nil {
+		if err := partition.WriteSeals(&p.Log); err != nil {
 			t.Fatal(err)
 		}
 		aborted, err := p.Reader().Aborted(nil, 0, 400, nil)

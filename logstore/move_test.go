@@ -14,12 +14,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // moveTo moves a partition and waits for the end of it.
@@ -507,7 +507,7 @@ func TestMoveKeepsAStartThatIsOnlyWritten(t *testing.T) {
 	p := h.partition("t")
 	put(t, p, records("deleted"))
 	put(t, p, records("kept"))
-	succeed(t, checkpointer.RecordStart(&p.Log, 1))
+	succeed(t, partition.RecordStart(&p.Log, 1))
 	succeed(t, h.s.MoveTo("t", 0, "/b"))
 	settled(p)
 	advanceStart(p, 1)

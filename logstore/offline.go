@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/healer"
 	"kaas/logstore/partition"
 	"kaas/logstore/reopen"
 	"kaas/logstore/volume"
@@ -18,7 +17,7 @@ const (
 	reopenMaxMs      = 30_000
 )
 
-func newHealer(pauseMs int64) *healer.Healer[*partition.Log] {
+func newHealer(pauseMs int64) *partition.Retrier[*partition.Log] {
 	try := func(l *partition.Log) (again bool) {
 		err := partitionOf(l).recoverInPlace()
 		if err == nil || errors.Is(err, ErrClosed) {
@@ -27,7 +26,7 @@ func newHealer(pauseMs int64) *healer.Healer[*partition.Log] {
 		l.Logger().Warn("partition still offline", "error", err)
 		return true
 	}
-	return healer.New(pauseMs, reopenMaxMs, try, (*partition.Log).Offline)
+	return partition.NewRetrier(pauseMs, reopenMaxMs, try, (*partition.Log).Offline)
 }
 
 // recoverInPlace is one attempt to bring an offline partition back.

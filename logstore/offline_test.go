@@ -15,12 +15,12 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/clock"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
+	"kaas/logstore/partition"
 )
 
 func firstLog(p *Partition) string { return layout.SegmentFile(p.Path(), 0, layout.LogSuffix) }
@@ -309,7 +309,7 @@ func TestHalfCreatedFilesAreReplaced(t *testing.T) {
 				if p.Synced() < p.DurableOffset() {
 					p.Files().Sync()
 				}
-				_, err := checkpointer.Advance(&p.Log)
+				_, err := partition.AdvanceRecoveryPoint(&p.Log)
 				return errors.Join(err, h.s.writeCheckpoints(p.logDir(), nil))
 			})
 			h.crash()

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
+	"kaas/logstore/partition"
 )
 
 // TestLargeFilesGoInSteps: whichever way a log is deleted, the store has let go of its file by then, so that it is cut down
@@ -71,7 +71,7 @@ func largeSegment(t *testing.T, h *harness) *Partition {
 	for len(p.Segments().All) < 2 {
 		put(t, p, records(strings.Repeat("x", 900_000)))
 	}
-	if err := checkpointer.WriteSeals(&p.Log); err != nil {
+	if err := partition.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	return p

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"kaas/internal/budget"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
@@ -158,7 +157,7 @@ func TestSegmentEstimateCoversTheHeap(t *testing.T) {
 	p := h.partition("t", rollEachBatch)
 	grow := func() int64 {
 		putSpaced(t, p, count, "v")
-		succeed(t, checkpointer.WriteSeals(&p.Log))
+		succeed(t, partition.WriteSeals(&p.Log))
 		return testutil.LiveHeapBytes()
 	}
 	before := grow()

@@ -17,12 +17,12 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // watchedVolume is a fence, and a hook that sees the operations of a store.
@@ -458,7 +458,7 @@ func TestSnapshotFollowsWhatItVouchesFor(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := checkpointer.WriteInnerSnapshot(&p.Log); err != nil {
+			if err := partition.WriteInnerSnapshot(&p.Log); err != nil {
 				t.Fatal(err)
 			}
 			if got := snapshotOffsets(t, p); !slices.Equal(got, want) {

@@ -20,8 +20,6 @@ import (
 	"kaas/logstore/commit"
 	"kaas/logstore/compaction"
 	"kaas/logstore/dirmove"
-	"kaas/logstore/healer"
-	"kaas/logstore/janitor"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/partition"
@@ -70,9 +68,9 @@ type Store struct {
 	logDirs   map[*partition.LogDir]*logDir // immutable after openDirs
 	known     *volume.Known
 	committer *commit.Committer
-	janitor   *janitor.Janitor[*partition.Log]
+	janitor   *partition.Janitor[*partition.Log]
 	compactor *compaction.Compactor
-	healer    *healer.Healer[*partition.Log]
+	healer    *partition.Retrier[*partition.Log]
 	mover     *dirmove.Mover
 	probes    probe.Set
 	deleting  sync.Map // *Partition → deletionStep

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/storage/handover"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
@@ -23,7 +23,7 @@ func (s *Store) setStray(p *Partition) (aside string, err error) {
 		err = p.logDir().Commits.Forget(commit.AllSegments, p.Commits())
 	}
 	if err == nil {
-		err = checkpointer.RecordStart(&p.Log, p.LogStartOffset())
+		err = partition.RecordStart(&p.Log, p.LogStartOffset())
 	}
 	if err != nil {
 		p.Pause(false)

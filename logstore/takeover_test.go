@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // zombie has no history: nothing that it commits is acknowledged.
@@ -75,7 +75,7 @@ func (g *linkGuard) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 func writeWithTail(t testing.TB, h *history, p *Partition) {
 	t.Helper()
 	h.write(t, p, 30)
-	if err := checkpointer.WriteInnerSnapshot(&p.Log); err != nil {
+	if err := partition.WriteInnerSnapshot(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	h.write(t, p, 2) // a transaction is open
@@ -83,7 +83,7 @@ func writeWithTail(t testing.TB, h *history, p *Partition) {
 
 func compactNow(t *testing.T, p *Partition) {
 	t.Helper()
-	if err := checkpointer.WriteSeals(&p.Log); err != nil {
+	if err := partition.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	err := commit.ErrBusy

@@ -13,11 +13,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 // aborts is a log of some segments with aborted transactions in each of them, after a clean stop.
@@ -297,7 +297,7 @@ func TestTransactionIndexCopiedBeforeTheSnapshot(t *testing.T) {
 		put(t, p, produced(1, 0, i, true, "x"))
 		endTxn(t, p, 1, 0, false)
 	}
-	if err := checkpointer.WriteSeals(&p.Log); err != nil {
+	if err := partition.WriteSeals(&p.Log); err != nil {
 		t.Fatal(err)
 	}
 	mu.Lock()

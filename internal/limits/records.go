@@ -1,6 +1,6 @@
 package limits
 
-// Bounds of decompression and record validation (codec/batch, logstore/validate, broker).
+// Bounds of decompression and record validation (codec/batch, logstore/partition, broker).
 // docs/reference/limits.md lists them for operators; DecompressedBatchBytes bounds the time for one batch.
 const (
 	// DecompressMemoryRatio is the memory limit divided by the largest zstd window or snappy block

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"kaas/internal/contain"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -27,7 +26,7 @@ func (c *Compactor) Round(ctx context.Context, j *Job, plan Plan) (err error) {
 	}
 	defer c.memory.Release(roundBytes)
 	started := time.Now()
-	if err := checkpointer.WriteSeals(l); err != nil {
+	if err := partition.WriteSeals(l); err != nil {
 		return err
 	}
 	config := l.Config()

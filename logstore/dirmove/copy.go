@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
@@ -144,8 +143,8 @@ func (v *move) completeCopy(x partition.Exclusive) error {
 		return err
 	}
 	start := max(l.LogStartOffset(), l.Progress.RecordedStart.Load()) // a DeleteRecords may be under way
-	if start > 0 && !checkpointer.StartIsImplied(x.Edit, start) {
-		if err := checkpointer.WriteStart(l, v.future, start); err != nil {
+	if start > 0 && !partition.StartIsImplied(x.Edit, start) {
+		if err := partition.WriteStart(l, v.future, start); err != nil {
 			return err
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"kaas/internal/clock"
-	"kaas/internal/storage/checkpointer"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
 	"kaas/logstore/layout"
@@ -87,7 +86,7 @@ func (v *move) finish() error {
 
 	x := l.BeginExclusive()
 	defer x.End()
-	if err := checkpointer.WriteSealsIn(x.Checkpoint); err != nil {
+	if err := partition.WriteSealsIn(x.Checkpoint); err != nil {
 		return err
 	}
 	oldDir, oldPath, oldSegments := l.Dir(), l.Path(), l.Segments()

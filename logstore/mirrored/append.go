@@ -8,7 +8,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
-	"kaas/logstore/validate"
 )
 
 // ErrOverlaps says that a batch of the source has offsets that the copy has used already.
@@ -71,7 +70,7 @@ func nextCopied(records []byte) (v batch.View, rest []byte, err error) {
 	case errors.Is(err, batch.ErrShort):
 		return nil, nil, nil
 	case errors.Is(err, batch.ErrMagic):
-		return nil, nil, validate.ErrUnsupportedMagic
+		return nil, nil, partition.ErrUnsupportedMagic
 	case err == nil:
 		err = v.Validate()
 	}
@@ -79,7 +78,7 @@ func nextCopied(records []byte) (v batch.View, rest []byte, err error) {
 		err = fmt.Errorf("base offset %d", v.BaseOffset())
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: %w", validate.ErrCorruptMessage, err)
+		return nil, nil, fmt.Errorf("%w: %w", partition.ErrCorruptMessage, err)
 	}
 	return v, rest, nil
 }
@@ -87,9 +86,9 @@ func nextCopied(records []byte) (v batch.View, rest []byte, err error) {
 // nextRun returns the first batch of records with those that can share its append: they follow it
 // without a gap and in the same epoch. A marker goes alone, because its entry in the transaction
 // index is made from the producer state before the append.
-func (c rules) nextRun(first batch.View, records []byte) validate.Checked {
+func (c rules) nextRun(first batch.View, records []byte) partition.Checked {
 	limit := min(copiedRunBytes, c.log.SegmentBytes()/4)
-	run := validate.Checked{MaxTimestamp: -1, Controls: first.IsControl()}
+	run := partition.Checked{MaxTimestamp: -1, Controls: first.IsControl()}
 	for v := first; ; {
 		size := len(run.Records) + len(v)
 		run.Records = records[:size]
@@ -126,7 +125,7 @@ func (c rules) fill(from, to int64, epoch int32, timestampMs int64) error {
 	}
 	filler := batch.View(recovery.EmptyBatch(from, to, epoch))
 	filler.SetMaxTimestamp(timestampMs)
-	return c.log.Append(&validate.Checked{Records: filler, Offsets: to - from, MaxTimestamp: timestampMs})
+	return c.log.Append(&partition.Checked{Records: filler, Offsets: to - from, MaxTimestamp: timestampMs})
 }
 
 // fillSkipped moves the log end from end to the offset of skipped.

@@ -3,7 +3,6 @@ package mirrored
 import (
 	"kaas/codec/batch"
 	"kaas/internal/contain"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -11,7 +10,6 @@ import (
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
 	"kaas/logstore/retention"
-	"kaas/logstore/validate"
 )
 
 // Copy changes a mirrored log.
@@ -122,7 +120,7 @@ func (c Copy) forgetProducers(end int64) error {
 	l := c.log
 	x := l.BeginExclusive()
 	defer x.End()
-	if err := checkpointer.WriteSealsIn(x.Checkpoint); err != nil { // it may have a snapshot at end
+	if err := partition.WriteSealsIn(x.Checkpoint); err != nil { // it may have a snapshot at end
 		return err
 	}
 	if err := l.Err(); err != nil {
@@ -176,7 +174,7 @@ func (l logTarget) Store(file *checkpoint.Mirror) error {
 	return nil
 }
 
-func (l logTarget) Append(run *validate.Checked) error {
+func (l logTarget) Append(run *partition.Checked) error {
 	epoch := batch.View(run.Records).PartitionLeaderEpoch()
 	_, err := l.Log.Append(run, &partition.AppendOptions{Origin: partition.OriginSource, LeaderEpoch: epoch})
 	return err

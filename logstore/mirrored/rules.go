@@ -10,7 +10,6 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/partition"
 	"kaas/logstore/producer"
-	"kaas/logstore/validate"
 )
 
 // target is what the rules need of a log.
@@ -23,7 +22,7 @@ type target interface {
 	// Store durably replaces kaas-mirror, publishes it and raises LeaderEpoch to its serving epoch.
 	Store(*checkpoint.Mirror) error
 	// Append writes checked batches of one epoch that begin at the log end and have no gap.
-	Append(run *validate.Checked) error
+	Append(run *partition.Checked) error
 	// CopyGap moves the log end from one offset to another, without batches for those between.
 	CopyGap(from, to int64, epoch int32, timestampMs int64) error
 	// Wrap adds the partition's name to an error.
@@ -50,7 +49,7 @@ func (c rules) Update(change func(*checkpoint.Mirror)) error {
 func (c rules) epochAbove(sourceEpoch int32) (int32, error) {
 	known := max(sourceEpoch, c.log.LeaderEpoch())
 	if known == math.MaxInt32 {
-		return 0, c.log.Wrap(fmt.Errorf("%w: no leader epoch is above %d", validate.ErrInvalidRecord, known))
+		return 0, c.log.Wrap(fmt.Errorf("%w: no leader epoch is above %d", partition.ErrInvalidRecord, known))
 	}
 	return max(checkpoint.SkippedEpoch(known, time.UnixMilli(c.log.NowMs())), known+1), nil
 }

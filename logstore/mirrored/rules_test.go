@@ -11,7 +11,6 @@ import (
 	"kaas/logstore/partition"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
-	"kaas/logstore/validate"
 )
 
 // testLog notes the offsets of each append.
@@ -35,7 +34,7 @@ func (l *testLog) Store(m *checkpoint.Mirror) error {
 	return l.storeErr
 }
 
-func (l *testLog) Append(run *validate.Checked) error {
+func (l *testLog) Append(run *partition.Checked) error {
 	v := batch.View(run.Records)
 	if v.PartitionLeaderEpoch() >= l.LeaderEpoch() {
 		return errors.New("the serving epoch is not above the batch's")
@@ -70,7 +69,7 @@ func TestAppendCutsRunsAndFillsGaps(t *testing.T) {
 		"epoch":         {slices.Concat(at(0), recovery.EmptyBatch(1, 2, 5)), [][2]int64{{0, 1}, {1, 2}}, nil},
 		"longer filler": {slices.Concat(at(0), recovery.EmptyBatch(0, 4, 0)), [][2]int64{{0, 1}, {1, 4}}, nil},
 		"cut short":     {slices.Concat(at(0), at(1)[:30]), [][2]int64{{0, 1}}, nil},
-		"damage":        {slices.Concat(at(0), damaged), [][2]int64{{0, 1}}, validate.ErrCorruptMessage},
+		"damage":        {slices.Concat(at(0), damaged), [][2]int64{{0, 1}}, partition.ErrCorruptMessage},
 		"overlap":       {slices.Concat(at(0), marker), [][2]int64{{0, 1}}, ErrOverlaps},
 		"huge gap":      {at(1 << 50), [][2]int64{{0, 1 << 50}, {1 << 50, 1<<50 + 1}}, nil},
 	} {
@@ -84,7 +83,7 @@ func TestAppendCutsRunsAndFillsGaps(t *testing.T) {
 func TestEpochStaysUnlessItIsStored(t *testing.T) {
 	l, c := following()
 	l.storeErr = errors.New("full")
-	for source, want := range map[int32]error{4: nil, 5: l.storeErr, math.MaxInt32: validate.ErrInvalidRecord} {
+	for source, want := range map[int32]error{4: nil, 5: l.storeErr, math.MaxInt32: partition.ErrInvalidRecord} {
 		if err := c.KeepEpochAbove(source); !errors.Is(err, want) || l.LeaderEpoch() != 5 {
 			t.Errorf("source epoch %d: serving %d, %v", source, l.LeaderEpoch(), err)
 		}

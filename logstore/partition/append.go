@@ -9,7 +9,6 @@ import (
 	"kaas/logstore/index"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
-	"kaas/logstore/validate"
 )
 
 // slowCommitMs is the age of a commit from which its volume may be frozen.
@@ -78,7 +77,7 @@ func (r AppendResult) Waiter(done func(error)) *commit.Waiter {
 // durable when it returns; see WhenCommitted.
 //
 // After an error the log has not changed, and the same batches may be appended again.
-func (l *Log) Append(checked *validate.Checked, o *AppendOptions) (AppendResult, error) {
+func (l *Log) Append(checked *Checked, o *AppendOptions) (AppendResult, error) {
 	a := appendOp{Checked: *checked, AppendOptions: *o, log: l}
 	return a.run()
 }
@@ -94,7 +93,7 @@ func (l *Log) AppendRecords(records []byte, o AppendOptions) (AppendResult, erro
 
 // TryAppend is Append for requests, of which there may be any number. It returns ErrStalled instead
 // of joining many others that are blocked in the log directory.
-func (l *Log) TryAppend(checked *validate.Checked, o *AppendOptions) (AppendResult, error) {
+func (l *Log) TryAppend(checked *Checked, o *AppendOptions) (AppendResult, error) {
 	a := appendOp{Checked: *checked, AppendOptions: *o, log: l}
 	if !o.NoWait {
 		return a.runAdmitted()
@@ -118,7 +117,7 @@ func CommitIsSlow(l *Log) bool {
 
 // appendOp is one attempt to append.
 type appendOp struct {
-	validate.Checked
+	Checked
 	AppendOptions
 
 	log      *Log

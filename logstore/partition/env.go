@@ -8,8 +8,6 @@ import (
 	"kaas/internal/storage/fence"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
-	"kaas/logstore/healer"
-	"kaas/logstore/janitor"
 	"kaas/logstore/remotelog"
 	"kaas/logstore/segment"
 	"kaas/obs"
@@ -25,8 +23,8 @@ type Env struct {
 	Segments  *segment.Env
 	Memory    *Memory
 	Committer *commit.Committer
-	Janitor   *janitor.Janitor[*Log]
-	Healer    *healer.Healer[*Log] // tries to recover an offline log, with a backoff
+	Janitor   *Janitor[*Log]
+	Healer    *Retrier[*Log] // tries to recover an offline log, with a backoff
 
 	Validations *ValidationCounters
 

@@ -4,7 +4,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
-	"kaas/logstore/validate"
 )
 
 // Gaps is the content of kaas-gaps. Package recovery describes them.
@@ -91,7 +90,7 @@ func (l *Log) CopyGap(from, to int64, epoch int32, timestampMs int64) error {
 		return err
 	}
 	a := appendOp{
-		Checked:       validate.Checked{Records: recovery.EmptyBatch(from, from+1, epoch), MaxTimestamp: timestampMs},
+		Checked:       Checked{Records: recovery.EmptyBatch(from, from+1, epoch), MaxTimestamp: timestampMs},
 		AppendOptions: AppendOptions{Origin: OriginSource, LeaderEpoch: epoch},
 		log:           l,
 		config:        l.Config(),

@@ -7,7 +7,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/producer"
-	"kaas/logstore/validate"
 )
 
 // Package logstore exports and describes these errors.
@@ -127,7 +126,7 @@ func (a *appendOp) admitCopied() error {
 		m, err := producer.ParseMarker(v)
 		if err != nil {
 			return fmt.Errorf("%w: the marker at offset %d: %w",
-				validate.ErrCorruptMessage, v.BaseOffset(), err)
+				ErrCorruptMessage, v.BaseOffset(), err)
 		}
 		l.markers = append(l.markers, m)
 	}

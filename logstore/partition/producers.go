@@ -10,7 +10,6 @@ import (
 	"kaas/logstore/index"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
-	"kaas/logstore/validate"
 )
 
 // Producers is a log's view of its idempotent and transactional producers.
@@ -143,7 +142,7 @@ func (a *appendOp) checkMarker(v batch.View) error {
 	l := a.log
 	m, err := producer.ParseMarker(v)
 	if err != nil {
-		return fmt.Errorf("%w: %w", validate.ErrInvalidRecord, err)
+		return fmt.Errorf("%w: %w", ErrInvalidRecord, err)
 	}
 	if err := l.producers.CheckMarker(v, m); err != nil {
 		return err

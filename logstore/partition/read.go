@@ -10,7 +10,6 @@ import (
 	"kaas/logstore/remote"
 	"kaas/logstore/remotelog"
 	"kaas/logstore/segment"
-	"kaas/logstore/validate"
 )
 
 // Isolation bounds what a read may see.
@@ -77,7 +76,7 @@ func (r Reader) EachHeader(s *segment.Slice, noWait bool, visit func(header batc
 func (r Reader) CopyIntact(s *segment.Slice, b []byte) (int, error) {
 	n, err := s.CopyIntact(b)
 	if errors.Is(err, logfile.ErrTorn) {
-		err = r.log.Wrap(fmt.Errorf("%w: %w", validate.ErrCorruptMessage, err))
+		err = r.log.Wrap(fmt.Errorf("%w: %w", ErrCorruptMessage, err))
 	}
 	return n, err
 }
@@ -126,7 +125,7 @@ func (r Reader) outOfRange(offset int64) error {
 
 func (r Reader) readFailed(err error) error {
 	if errors.Is(err, logfile.ErrTorn) { // Kafka answers CORRUPT_MESSAGE
-		err = fmt.Errorf("%w: %w", validate.ErrCorruptMessage, err)
+		err = fmt.Errorf("%w: %w", ErrCorruptMessage, err)
 	}
 	return r.log.Wrap(err)
 }

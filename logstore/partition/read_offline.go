@@ -7,7 +7,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/logstore/commit"
 	"kaas/logstore/segment"
-	"kaas/logstore/validate"
 )
 
 // offlineCopyBytes bounds a checked copy, unless its first batch is larger.
@@ -47,7 +46,7 @@ func (r Reader) readOffline(q ReadRequest) (segment.Slice, error) {
 	if failure == nil {
 		return s, err
 	}
-	if errors.Is(err, validate.ErrCorruptMessage) && q.Offset >= trusted {
+	if errors.Is(err, ErrCorruptMessage) && q.Offset >= trusted {
 		return segment.Slice{}, failure
 	}
 	if err != nil || s.Len == 0 || s.Remote() {

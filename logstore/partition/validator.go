@@ -6,7 +6,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/contain"
-	"kaas/logstore/validate"
 )
 
 // ValidationCounters count the batches whose validation has cost more than usual.
@@ -26,12 +25,12 @@ func (l *Log) Validator() Validator { return Validator{l} }
 // Check validates one batch of a client, or several of another origin. budget bounds decompression
 // and may be nil. If it has NoWait, the error may be batch.ErrOverBudget, which decides nothing.
 func (v Validator) Check(records []byte, origin Origin,
-	budget *batch.Budget) (checked validate.Checked, err error) {
+	budget *batch.Budget) (checked Checked, err error) {
 	defer v.containPanic(&err)
 	l := v.log
 	contain.Point("validation", l.Topic)
 	rules := v.rules(origin, budget)
-	checked, err = validate.Records(records, &rules, l.Env.NowMs())
+	checked, err = Records(records, &rules, l.Env.NowMs())
 	if err != nil && errors.Is(err, batch.ErrOverBudget) {
 		return checked, err
 	}
@@ -55,12 +54,12 @@ func (v Validator) WantsRecode(one []byte) bool {
 
 // Recode is Check for such a batch. The result is a new batch, which it appends to dst. It takes
 // milliseconds for each MiB, so never call it on an event loop.
-func (v Validator) Recode(dst, one []byte, budget *batch.Budget) (checked validate.Checked, err error) {
+func (v Validator) Recode(dst, one []byte, budget *batch.Budget) (checked Checked, err error) {
 	defer v.containPanic(&err)
 	l := v.log
 	contain.Point("recode", l.Topic)
 	rules := v.rules(OriginClient, budget)
-	checked, err = validate.Recode(dst, one, &rules, l.Env.NowMs())
+	checked, err = Recode(dst, one, &rules, l.Env.NowMs())
 	if err != nil {
 		return checked, l.Wrap(err)
 	}
@@ -71,8 +70,8 @@ func (v Validator) Recode(dst, one []byte, budget *batch.Budget) (checked valida
 	return checked, nil
 }
 
-func (v Validator) rules(origin Origin, budget *batch.Budget) validate.Rules {
-	return validate.Rules{
+func (v Validator) rules(origin Origin, budget *batch.Budget) Rules {
+	return Rules{
 		Config:     v.log.Config(),
 		Topic:      v.log.Topic,
 		Partition:  v.log.ID,

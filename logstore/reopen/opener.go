@@ -7,7 +7,6 @@ import (
 
 	"kaas/internal/base/absence"
 	"kaas/internal/contain"
-	"kaas/internal/storage/checkpointer"
 	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
 	"kaas/logstore/scrub"
@@ -170,7 +169,7 @@ func WriteLargeSnapshots(l *partition.Log, stats recovery.Stats) {
 	if stats.SnapshotBytes <= keptSnapshotBytes+smallSnapshotBytes*len(l.Segments().All) {
 		return
 	}
-	if err := checkpointer.WriteSeals(l); err != nil {
+	if err := partition.WriteSeals(l); err != nil {
 		l.Logger().Warn("producer snapshot not written; retrying later", "error", err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"kaas/internal/contain"
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/partition"
@@ -92,7 +91,7 @@ func makeStartDurable(l *partition.Log, start int64) error {
 }
 
 func writeStart(l *partition.Log, start int64) error {
-	if err := checkpointer.RecordStart(l, start); err != nil {
+	if err := partition.RecordStart(l, start); err != nil {
 		return err
 	}
 	return l.Env.WriteOffsets(l.Dir(), map[*partition.Log]int64{l: start})
@@ -120,7 +119,7 @@ func syncImpliedStart(l *partition.Log, start int64) (implied bool, err error) {
 		return false, nil // the caller reports the full volume, and the log its own failure
 	}
 	defer edit.End()
-	if !checkpointer.StartIsImplied(edit, start) {
+	if !partition.StartIsImplied(edit, start) {
 		return false, nil
 	}
 	entries, err := l.Env.FS.List(l.Path())

@@ -3,7 +3,6 @@ package retention
 import (
 	"errors"
 
-	"kaas/internal/storage/checkpointer"
 	"kaas/logstore/partition"
 	"kaas/logstore/remote"
 	"kaas/logstore/remotelog"
@@ -211,7 +210,7 @@ func deleteBelowStart(l *partition.Log) error {
 	}
 	// The snapshot at the new start tells of the producers whose batches are deleted. If it cannot be
 	// written, the space is worth more. A crash then makes those producers unknown.
-	if err := checkpointer.WriteSeals(l); err != nil {
+	if err := partition.WriteSeals(l); err != nil {
 		l.Logger().Warn("producer snapshot not written before a deletion", "error", err)
 	}
 	return edit.Delete(dropped)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
@@ -92,7 +91,7 @@ func (e *Evictor) record(segments []*segment.Segment, file *remotelog.File) erro
 	l := e.log
 	end := segments[len(segments)-1].EndOffset.Load()
 	write := func() error {
-		if err := checkpointer.WriteStateBefore(l, end); err != nil {
+		if err := partition.WriteStateBefore(l, end); err != nil {
 			return err
 		}
 		return remotelog.Write(l.Env.FS, l.Path(), file)

@@ -6,7 +6,6 @@ package handover
 import (
 	"path/filepath"
 
-	"kaas/internal/storage/checkpointer"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/partition"
@@ -16,7 +15,7 @@ import (
 // Write makes the directory of a paused and synced log complete by itself, so that its next holder
 // reads nothing of the log. Nothing that it writes is wrong if the log stays.
 func Write(l *partition.Log) error {
-	stop, err := checkpointer.Finish(l)
+	stop, err := partition.FinalCheckpoint(l)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package checkpointer
+package partition
 
 import (
 	"errors"
@@ -6,13 +6,12 @@ import (
 
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
-	"kaas/logstore/partition"
 	"kaas/logstore/remotelog"
 )
 
 // RecordStart durably keeps a log start in the partition's own directory, unless the segments imply
 // it. That file goes where the partition goes, and the one of the log directory may be lost.
-func RecordStart(l *partition.Log, start int64) error {
+func RecordStart(l *Log, start int64) error {
 	edit := l.BeginEditAnyway()
 	defer edit.End()
 	if start <= l.Progress.RecordedStart.Load() || StartIsImplied(edit, start) {
@@ -26,7 +25,7 @@ func RecordStart(l *partition.Log, start int64) error {
 }
 
 // StartIsImplied reports whether the first segment, local or remote, gives a log start.
-func StartIsImplied(edit partition.Edit, start int64) bool {
+func StartIsImplied(edit Edit, start int64) bool {
 	l := edit.Log()
 	all := l.Segments().All
 	if len(all) == 0 || all[0].BaseOffset < start {
@@ -40,7 +39,7 @@ func StartIsImplied(edit partition.Edit, start int64) bool {
 }
 
 // WriteStart writes the file with a start of l into dir.
-func WriteStart(l *partition.Log, dir string, start int64) error {
+func WriteStart(l *Log, dir string, start int64) error {
 	var offsets checkpoint.Offsets
 	offsets.Add(l.Topic, l.ID, start)
 	return offsets.Write(l.Env.FS, dir, layout.LogStartName)

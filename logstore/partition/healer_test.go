@@ -1,4 +1,4 @@
-package healer
+package partition
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ func TestTries(t *testing.T) {
 		begun := time.Now()
 		var atMs []int64
 		ill := true
-		h := New(10, 40, func(string) (again bool) {
+		h := NewRetrier(10, 40, func(string) (again bool) {
 			atMs = append(atMs, time.Since(begun).Milliseconds())
 			return len(atMs) < 5
 		}, func(string) bool {
@@ -46,7 +46,7 @@ func TestTries(t *testing.T) {
 // TestStopEndsTries that would go on for ever.
 func TestStopEndsTries(t *testing.T) {
 	t.Parallel()
-	h := New(1, 1, func(int) bool { return true }, func(int) bool { return true })
+	h := NewRetrier(1, 1, func(int) bool { return true }, func(int) bool { return true })
 	for k := range 10 {
 		h.Add(k)
 	}

@@ -1,4 +1,4 @@
-package checkpointer
+package partition
 
 import (
 	"path/filepath"
@@ -7,12 +7,11 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
-	"kaas/logstore/partition"
 )
 
-// Advance moves the recovery point up to what is synced, and reports whether it has written
+// AdvanceRecoveryPoint moves the recovery point up to what is synced, and reports whether it has written
 // anything. The caller then records the point with Env.WriteOffsets.
-func Advance(l *partition.Log) (changed bool, err error) {
+func AdvanceRecoveryPoint(l *Log) (changed bool, err error) {
 	if !l.Files().NeedsCheckpoint() || l.Err() != nil {
 		return false, nil
 	}
@@ -21,7 +20,7 @@ func Advance(l *partition.Log) (changed bool, err error) {
 	return advance(c)
 }
 
-func advance(c partition.Checkpoint) (changed bool, err error) {
+func advance(c Checkpoint) (changed bool, err error) {
 	point, written, err := writeIndexesAndEpochs(c)
 	if written {
 		c.Log().Progress.RecoveryPoint.Store(point)
@@ -31,7 +30,7 @@ func advance(c partition.Checkpoint) (changed bool, err error) {
 
 // writeIndexesAndEpochs returns the offset below which a recovery may trust the files. written is
 // false after an error, and if the log has failed.
-func writeIndexesAndEpochs(c partition.Checkpoint) (point int64, written bool, err error) {
+func writeIndexesAndEpochs(c Checkpoint) (point int64, written bool, err error) {
 	if err := WriteSealsIn(c); err != nil {
 		return 0, false, err
 	}
@@ -52,7 +51,7 @@ func writeIndexesAndEpochs(c partition.Checkpoint) (point int64, written bool, e
 	return active.Point, true, nil
 }
 
-func writeActiveIndex(c partition.Checkpoint, active partition.ActiveIndex) error {
+func writeActiveIndex(c Checkpoint, active ActiveIndex) error {
 	if active.Entries == nil {
 		return nil
 	}
@@ -68,7 +67,7 @@ func writeActiveIndex(c partition.Checkpoint, active partition.ActiveIndex) erro
 	return err
 }
 
-func writeEpochs(c partition.Checkpoint) error {
+func writeEpochs(c Checkpoint) error {
 	l := c.Log()
 	return c.WriteEpochs(func(file []byte) error {
 		name := filepath.Join(l.Path(), checkpoint.EpochsName)
@@ -78,7 +77,7 @@ func writeEpochs(c partition.Checkpoint) error {
 
 // WriteInnerSnapshot writes a snapshot at the end of a log with a fence, unless there is one.
 // Appends may go on meanwhile.
-func WriteInnerSnapshot(l *partition.Log) error {
+func WriteInnerSnapshot(l *Log) error {
 	c := l.BeginCheckpoint()
 	defer c.End()
 	if err := WriteSealsIn(c); err != nil {

@@ -1,4 +1,6 @@
-// Package checkpointer writes the files that let a recovery begin late: the indexes, the producer
+package partition
+
+// MERGED checkpointer writes the files that let a recovery begin late: the indexes, the producer
 // snapshots, the leader epochs and the log start. It then moves the log's recovery point.
 //
 // A recovery trusts these files, so each is written only after what it describes is durable:
@@ -17,4 +19,3 @@
 // copies the records behind it. To keep those few, a log with a fence also gets snapshots inside
 // its active segment. Each snapshot of such a log gets its name only when the records, indexes and
 // epochs below it are durable in the partition's own directory.
-package checkpointer

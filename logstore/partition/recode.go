@@ -1,4 +1,4 @@
-package validate
+package partition
 
 import "kaas/codec/batch"
 

@@ -1,4 +1,4 @@
-package checkpointer
+package partition
 
 import (
 	"errors"
@@ -7,12 +7,11 @@ import (
 	"kaas/internal/contain"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
-	"kaas/logstore/partition"
 	"kaas/logstore/segment"
 )
 
 // WriteSeals durably writes the index files and the snapshots of the segments that are sealed now.
-func WriteSeals(l *partition.Log) error {
+func WriteSeals(l *Log) error {
 	defer contain.Fatal()
 	c := l.BeginCheckpoint()
 	defer c.End()
@@ -21,11 +20,11 @@ func WriteSeals(l *partition.Log) error {
 
 // WriteSealsIn is WriteSeals for a caller that has begun a checkpoint. If the log has failed, it
 // returns nil and leaves the rest to the recovery.
-func WriteSealsIn(c partition.Checkpoint) error {
+func WriteSealsIn(c Checkpoint) error {
 	if err := c.WriteMissingAborted(); err != nil {
 		return err
 	}
-	err := c.WriteSeals(func(seal partition.Seal, held bool) error {
+	err := c.WriteSeals(func(seal Seal, held bool) error {
 		if !held { // the snapshot still tells of the producers of a deleted segment
 			return writeSnapshot(c, seal, nil)
 		}
@@ -38,7 +37,7 @@ func WriteSealsIn(c partition.Checkpoint) error {
 	return c.RemoveReplacedSnapshots()
 }
 
-func writeSeal(c partition.Checkpoint, seal partition.Seal) error {
+func writeSeal(c Checkpoint, seal Seal) error {
 	g := seal.Segment
 	if err := c.SyncSealed(g); err != nil {
 		return err
@@ -57,7 +56,7 @@ func writeSeal(c partition.Checkpoint, seal partition.Seal) error {
 }
 
 // writeSnapshot writes the snapshot of a seal, if it has one. held is its segment, or nil.
-func writeSnapshot(c partition.Checkpoint, seal partition.Seal, held *segment.Segment) error {
+func writeSnapshot(c Checkpoint, seal Seal, held *segment.Segment) error {
 	l := c.Log()
 	if seal.Snapshot == nil {
 		return nil
@@ -76,13 +75,13 @@ func writeSnapshot(c partition.Checkpoint, seal partition.Seal, held *segment.Se
 	return vfs.WriteFileAtomic(l.Dir().Commits.ChoreFS(), name, l.Path(), c.Encode(seal.Snapshot))
 }
 
-func snapshotName(l *partition.Log, offset int64) string {
+func snapshotName(l *Log, offset int64) string {
 	return layout.SegmentFile(l.Path(), offset, layout.SnapshotSuffix)
 }
 
 // WriteStateBefore makes durable what a recovery could otherwise learn only from the segments below
 // end: the snapshots up to there, and the leader epochs.
-func WriteStateBefore(l *partition.Log, end int64) error {
+func WriteStateBefore(l *Log, end int64) error {
 	c := l.BeginCheckpoint()
 	defer c.End()
 	if _, unwritten := l.Files().Unwritten(); len(unwritten) > 0 && unwritten[0].BaseOffset < end {
@@ -97,7 +96,7 @@ func WriteStateBefore(l *partition.Log, end int64) error {
 }
 
 // RewriteIndexes writes the files of the indexes that readers have rebuilt in memory.
-func RewriteIndexes(l *partition.Log) error {
+func RewriteIndexes(l *Log) error {
 	if !slices.ContainsFunc(l.Segments().All, (*segment.Segment).StaleIndexFiles) {
 		return nil
 	}

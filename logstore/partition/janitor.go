@@ -1,4 +1,4 @@
-package janitor
+package partition
 
 import (
 	"maps"
@@ -58,8 +58,8 @@ type Janitor[P comparable] struct {
 	Doomed segment.Doomed
 }
 
-// New makes the janitor of a store whose segments are in env.
-func New[P comparable](env *segment.Env, chores Chores[P]) *Janitor[P] {
+// NewJanitor makes the janitor of a store whose segments are in env.
+func NewJanitor[P comparable](env *segment.Env, chores Chores[P]) *Janitor[P] {
 	return &Janitor[P]{
 		chores: chores, segments: env, toSeal: map[P]bool{},
 		wake: make(chan struct{}, 1), stop: make(chan struct{}),

@@ -1,16 +1,15 @@
-package checkpointer
+package partition
 
 import (
 	"errors"
 	"fmt"
 
 	"kaas/internal/vfs"
-	"kaas/logstore/partition"
 )
 
-// Finish writes all that lets the next recovery read nothing of a log. The log must be synced, and
+// FinalCheckpoint writes all that lets the next recovery read nothing of a log. The log must be synced, and
 // take no more appends. The result is the log's line in the file of a clean stop.
-func Finish(l *partition.Log) (line []int64, err error) {
+func FinalCheckpoint(l *Log) (line []int64, err error) {
 	if err := WriteSeals(l); err != nil { // first, because the recovery begins behind the snapshot
 		return nil, err
 	}
@@ -38,13 +37,13 @@ func Finish(l *partition.Log) (line []int64, err error) {
 	return append(line, int64(lastEpoch)), nil
 }
 
-func writeFinal(c partition.Checkpoint, final partition.Final) error {
+func writeFinal(c Checkpoint, final Final) error {
 	l, g := c.Log(), final.Active
 	if l.DurableOffset() < final.End {
-		return fmt.Errorf("%w: offsets from %d on are not durable", partition.ErrStorage, l.DurableOffset())
+		return fmt.Errorf("%w: offsets from %d on are not durable", ErrStorage, l.DurableOffset())
 	}
 	if l.Synced() < final.End {
-		return partition.ErrNotInFiles
+		return ErrNotInFiles
 	}
 	if final.Snapshot != nil {
 		if g.HasTxnIndex {
@@ -64,7 +63,7 @@ func writeFinal(c partition.Checkpoint, final partition.Final) error {
 		}
 	}
 	// Final may have added an entry to the time index of a log that needed no checkpoint.
-	rest := partition.ActiveIndex{
+	rest := ActiveIndex{
 		Segment:     g,
 		Entries:     g.Writable(),
 		FromOffsets: g.WrittenOffsets,

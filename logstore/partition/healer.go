@@ -1,4 +1,4 @@
-package healer
+package partition
 
 import (
 	"context"
@@ -7,8 +7,8 @@ import (
 	"kaas/internal/clock"
 )
 
-// Healer tries for keys. The zero value is not usable, see New.
-type Healer[K comparable] struct {
+// Retrier tries for keys. The zero value is not usable, see New.
+type Retrier[K comparable] struct {
 	pauseMs    int64
 	maxPauseMs int64
 	try        func(K) (again bool)
@@ -22,17 +22,17 @@ type Healer[K comparable] struct {
 	running map[K]bool // has a goroutine
 }
 
-// New waits pauseMs before the first try of a key and twice as long before each one after it, up to maxPauseMs. ill is asked
+// NewRetrier waits pauseMs before the first try of a key and twice as long before each one after it, up to maxPauseMs. ill is asked
 // after a try that worked: a key that failed anew meanwhile was not added, because it was still running.
-func New[K comparable](pauseMs, maxPauseMs int64, try func(K) (again bool), ill func(K) bool) *Healer[K] {
-	h := &Healer[K]{pauseMs: pauseMs, maxPauseMs: max(maxPauseMs, pauseMs), try: try, ill: ill, running: map[K]bool{}}
+func NewRetrier[K comparable](pauseMs, maxPauseMs int64, try func(K) (again bool), ill func(K) bool) *Retrier[K] {
+	h := &Retrier[K]{pauseMs: pauseMs, maxPauseMs: max(maxPauseMs, pauseMs), try: try, ill: ill, running: map[K]bool{}}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	return h
 }
 
 // Add starts to try k, unless that is under way. One goroutine a key, because a disk that hangs must not keep those of another
 // from coming back; the keys bound them.
-func (h *Healer[K]) Add(k K) {
+func (h *Retrier[K]) Add(k K) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.running[k] || h.ctx.Err() != nil {
@@ -43,16 +43,16 @@ func (h *Healer[K]) Add(k K) {
 }
 
 // Stop lets no further try begin.
-func (h *Healer[K]) Stop() {
+func (h *Retrier[K]) Stop() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.cancel()
 }
 
 // Wait returns when all tries have ended; call Stop first.
-func (h *Healer[K]) Wait() { h.work.Wait() }
+func (h *Retrier[K]) Wait() { h.work.Wait() }
 
-func (h *Healer[K]) run(k K) {
+func (h *Retrier[K]) run(k K) {
 	defer h.forget(k)
 	backoff := clock.Backoff{
 		First: clock.FromMillis(h.pauseMs),
@@ -66,7 +66,7 @@ func (h *Healer[K]) run(k K) {
 }
 
 // forget lets k be added again. When it failed between its try and here, Add has found it running.
-func (h *Healer[K]) forget(k K) {
+func (h *Retrier[K]) forget(k K) {
 	h.mu.Lock()
 	delete(h.running, k)
 	h.mu.Unlock()

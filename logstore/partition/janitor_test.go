@@ -1,4 +1,4 @@
-package janitor
+package partition
 
 import (
 	"fmt"
@@ -21,7 +21,7 @@ func TestChores(t *testing.T) {
 		var did []string
 		note := func(what string) { did = append(did, fmt.Sprint(upMs(), " ", what)) }
 		env := segment.NewEnv(vfs.NewMem(), slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters))
-		j := New(env, Chores[int]{
+		j := NewJanitor(env, Chores[int]{
 			WriteOut:   func(p int) { note(fmt.Sprint("write out ", p)) },
 			MakeSpare:  func(p int) { note(fmt.Sprint("spare ", p)) },
 			Remove:     func(dir string) { note("remove " + dir) },
@@ -75,7 +75,7 @@ func TestLongCheckpointDelaysNoOtherChore(t *testing.T) {
 		began, written := make(chan struct{}), make(chan int)
 		env := segment.NewEnv(vfs.NewMem(), slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters))
 		got := 0
-		j := New(env, Chores[int]{
+		j := NewJanitor(env, Chores[int]{
 			WriteOut: func(p int) { written <- p },
 			Checkpoint: func() {
 				close(began)
