@@ -8,8 +8,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/console/records"
-	"kaas/internal/base/logscan"
 	"kaas/logstore"
+	"kaas/logstore/logfile"
 	"kaas/logstore/remotelog"
 )
 
@@ -186,7 +186,7 @@ func (r *partitionReader) fetch(offset, atLeast int64) (c chunk, err error) {
 		}, nil)
 		return err
 	})
-	if damaged, ok := errors.AsType[logscan.Range](err); ok {
+	if damaged, ok := errors.AsType[logfile.DamagedRange](err); ok {
 		return chunk{batches: []batch.View{damaged.StandIn()}, next: damaged.ToOffset}, nil
 	}
 	if err != nil {

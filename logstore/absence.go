@@ -1,11 +1,11 @@
 package logstore
 
-import "kaas/internal/base/absence"
+import "kaas/logstore/volume"
 
 // This file tells a continuous backup why records leave the volume. A deletion goes on without its note,
 // because the backup then only keeps too much. Package reopen notes losses.
 
-func (s *Store) absences() absence.Notes { return absence.At(s.fs, s.known.Home()) }
+func (s *Store) absences() volume.Absences { return volume.AbsencesAt(s.fs, s.known.Home()) }
 
 // notePurged lets the backup drop a topic.
 func (s *Store) notePurged(topicID [16]byte) {

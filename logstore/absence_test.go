@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/internal/base/absence"
 	"kaas/internal/vfs"
+	"kaas/logstore/volume"
 )
 
 // A manifest that is applied again after a purge may ask for the old id.
@@ -37,7 +37,7 @@ func TestLossIsNotServedUntilItIsNoted(t *testing.T) {
 			dir, notes := l.fill(t, h), h.s.absences()
 			h.stop()
 			l.do(t, m, dir)
-			obstacle := filepath.Dir(notes.LostPath(absence.Log{}, absence.Range{}))
+			obstacle := filepath.Dir(notes.LostPath(volume.AbsentLog{}, volume.AbsentRange{}))
 			succeed(t, notes.Volume.MakeDir(notes.Dir))
 			succeed(t, vfs.WriteFileAtomic(m, obstacle, notes.Dir, nil))
 			h.open()
@@ -49,7 +49,7 @@ func TestLossIsNotServedUntilItIsNoted(t *testing.T) {
 			h.open()
 			h.partition("t")
 			lost, err := notes.Lost()
-			if got, want := lost[absence.Log{TopicID: topicID}], []absence.Range{{From: l.from, To: l.to}}; err != nil || !slices.Equal(got, want) {
+			if got, want := lost[volume.AbsentLog{TopicID: topicID}], []volume.AbsentRange{{From: l.from, To: l.to}}; err != nil || !slices.Equal(got, want) {
 				t.Errorf("noted as lost: %v, %v; want %v", got, err, want)
 			}
 		})

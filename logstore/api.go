@@ -9,7 +9,7 @@ import (
 	"kaas/logstore/commit"
 	"kaas/logstore/compaction"
 	"kaas/logstore/index"
-	"kaas/logstore/logconfig"
+	"kaas/logstore/layout"
 	"kaas/logstore/partition"
 	"kaas/logstore/remotelog"
 	"kaas/logstore/segment"
@@ -59,10 +59,10 @@ type Options struct {
 type CleanerOptions = compaction.Options
 
 // Config is the effective configuration of one partition.
-type Config = logconfig.Config
+type Config = layout.Config
 
 // DefaultConfig returns Kafka's defaults for a topic, except FlushMessages: 1 (every acknowledged write is durable).
-func DefaultConfig() Config { return logconfig.Default() }
+func DefaultConfig() Config { return layout.DefaultConfig() }
 
 // Listener hears of what became visible. Methods are called from the goroutine that moved it,
 // without a lock that appends or reads need.

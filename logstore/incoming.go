@@ -13,7 +13,6 @@ import (
 	"kaas/logstore/commit"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
-	"kaas/logstore/registry"
 	"kaas/logstore/takeover"
 	"kaas/logstore/volume"
 )
@@ -57,7 +56,7 @@ type transfers struct {
 	dirSyncs    batches[string, struct{}]        // by directory
 	checkpoints batches[*logDir, struct{}]       // rewrites of the checkpoint files
 	forgets     batches[*logDir, *commit.Member] // journal blocks
-	incoming    registry.Turns[string]           // one call at a time for a path in an incoming directory
+	incoming    keyedMutex[string]               // one call at a time for a path in an incoming directory
 }
 
 func (s *Store) syncDirTogether(dir string) error {

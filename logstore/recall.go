@@ -2,11 +2,9 @@ package logstore
 
 import (
 	"time"
-
-	"kaas/internal/storage/handover"
 )
 
-// This file schedules handover.Recall for the partitions that another broker has released on CephFS.
+// This file schedules handover.recallFiles for the partitions that another broker has released on CephFS.
 
 const (
 	// recallDelayMs is more than the 5 s for which ceph-fuse asks for capabilities on a closed
@@ -24,7 +22,7 @@ func recallDue(s *Store, upMs int64) {
 			continue
 		}
 		p.recallAtMs.Store(0)
-		if err := handover.Recall(&p.Log); err == nil {
+		if err := recallFiles(&p.Log); err == nil {
 			done++
 		} else if s.fence.Err() == nil {
 			s.shared.warnings.Warn(s.logger, "cannot recall a moved partition; "+

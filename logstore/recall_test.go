@@ -9,7 +9,6 @@ import (
 	"sync"
 	"testing"
 
-	"kaas/internal/storage/handover"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -97,7 +96,7 @@ func TestRecallReplacesSmallFilesOnceAndChangesNothing(t *testing.T) {
 
 	h.write(t, p, 6)
 	b.release(a, 2)
-	testutil.Must(t, handover.Recall(&p.Log)) // it may come after the partition has left
+	testutil.Must(t, recallFiles(&p.Log)) // it may come after the partition has left
 	h.expect(t, a.adopt(2))
 	b.expectQuiet()
 }
@@ -125,7 +124,7 @@ func TestRecallBesideAppendsAndReleases(t *testing.T) {
 		go func() {
 			var err error
 			for err == nil && p.Err() == nil {
-				err = handover.Recall(&p.Log)
+				err = recallFiles(&p.Log)
 			}
 			failed <- err
 		}()

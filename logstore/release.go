@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"kaas/internal/contain"
-	"kaas/internal/storage/handover"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
 )
@@ -90,7 +89,7 @@ func (p *Partition) prepareRelease() error {
 	if err := p.leaveJournal(); err != nil {
 		return err
 	}
-	return handover.Write(&p.Log)
+	return writeHandover(&p.Log)
 }
 
 // leaveJournal durably cancels the partition's entries in the commit journal. It may come back compacted, and

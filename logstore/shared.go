@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/storage/fence"
 	"kaas/internal/vfs"
+	"kaas/logstore/volume"
 	"kaas/obs"
 )
 
@@ -29,10 +29,10 @@ type Fence interface {
 type ProducerIDSource func() (first, count int64, err error)
 
 // ErrFenced is wrapped by all errors of a store after a check of its fence has failed, or after Abandon.
-var ErrFenced = fence.ErrFenced
+var ErrFenced = volume.ErrFenced
 
 // FenceEnabled is false in builds with the tag nofence, in which the store never calls Fence.Check.
-const FenceEnabled = fence.Enabled
+const FenceEnabled = volume.FenceEnabled
 
 var errAbandoned = errors.New("the store was abandoned")
 
@@ -51,7 +51,7 @@ func (s *Store) initShared() {
 	}
 	base := s.options.FS
 	network := slices.ContainsFunc(s.options.Dirs, func(dir string) bool { return vfs.OnNetwork(base, dir) })
-	s.fence = fence.New(s.options.Fence.Check, s.fenced, &s.counters.FenceReads)
+	s.fence = volume.NewFenceGuard(s.options.Fence.Check, s.fenced, &s.counters.FenceReads)
 	s.fs = s.shareErrors(s.fence.FS(base, network))
 	s.segments.Share(s.shareErrors(s.fence.AppendFS(base, network)), s.fs)
 	s.shared.stop = make(chan struct{})

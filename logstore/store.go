@@ -14,7 +14,6 @@ import (
 	"kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/internal/limits"
-	"kaas/internal/storage/fence"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
@@ -23,8 +22,6 @@ import (
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/partition"
-	"kaas/logstore/probe"
-	"kaas/logstore/registry"
 	"kaas/logstore/reopen"
 	"kaas/logstore/segment"
 	"kaas/logstore/tier"
@@ -72,22 +69,22 @@ type Store struct {
 	compactor *compaction.Compactor
 	healer    *partition.Retrier[*partition.Log]
 	mover     *dirmove.Mover
-	probes    probe.Set
+	probes    dirProbes
 	deleting  sync.Map // *Partition → deletionStep
 	segments  *segment.Env
 	strays    volume.Strays
 	counters  Counters
 	ids       checkpoint.ProducerIDs
-	fence     *fence.Guard // nil without Options.Fence
+	fence     *volume.FenceGuard // nil without Options.Fence
 	shared    sharedState
 	evictions tier.Evictions
 
 	memory         budget.Budget
 	sealedJournals *budget.Share // the records that all takeovers have in memory
 
-	turns      registry.Turns[checkpoint.Key] // Ensure and Delete of one partition at a time
-	lettingGo  sync.Mutex                     // one letGo at a time
-	partitions *registry.Map[*Partition]      // writer: mu
+	turns      keyedMutex[checkpoint.Key] // Ensure and Delete of one partition at a time
+	lettingGo  sync.Mutex                 // one letGo at a time
+	partitions *partitionMap[*Partition]  // writer: mu
 	transfers  transfers
 
 	mu sync.Mutex
@@ -173,7 +170,7 @@ func newStore(o Options) (*Store, error) {
 		return nil, errors.New("logstore: log.dirs is empty")
 	}
 	setDefaults(&o)
-	s := &Store{options: o, logger: o.Logger, partitions: registry.New[*Partition](), broken: map[checkpoint.Key]*broken{}}
+	s := &Store{options: o, logger: o.Logger, partitions: newPartitionMap[*Partition](), broken: map[checkpoint.Key]*broken{}}
 	s.clock = partition.NewClock(o.Clock, o.Uptime)
 	s.logDirs = map[*partition.LogDir]*logDir{}
 	s.fs = s.shareErrors(o.FS)

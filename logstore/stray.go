@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"kaas/internal/storage/handover"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
 	"kaas/logstore/layout"
@@ -29,8 +28,8 @@ func (s *Store) setStray(p *Partition) (aside string, err error) {
 		p.Pause(false)
 		return "", p.Wrap(fmt.Errorf("%w: it can't be set aside: %w", ErrStorage, err))
 	}
-	if err = handover.Write(&p.Log); err != nil {
-		err = handover.WriteBounds(&p.Log)
+	if err = writeHandover(&p.Log); err != nil {
+		err = writeHandoverBounds(&p.Log)
 	}
 	if err != nil { // a full disk must not keep a topic out of the trash
 		s.logger.Warn("cannot record the end of a partition that is set aside: damage to its last batch would pass for an unfinished write", "dir", p.Path(), "error", err)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
+	"kaas/logstore/volume"
 	"kaas/meta"
 )
 
@@ -21,7 +21,7 @@ var errInBucket = errors.New("the backup has not yet recorded the deletion of th
 // Bucket is the continuous backup. It pairs its entries with logs by topic id, so it would take a
 // new copy for the continuation of the old one.
 type Bucket struct {
-	Notes absence.Notes
+	Notes volume.Absences
 	// Committed returns the last cut, which may be nil, and Flush makes one. Both are nil without
 	// object.storage.url.
 	Committed func() *bucket.Cut

@@ -10,9 +10,9 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/cluster/assignment"
-	"kaas/internal/base/absence"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
+	"kaas/logstore/volume"
 	"kaas/meta"
 )
 
@@ -28,7 +28,7 @@ func (l fixedLog) Current() *assignment.State { return l.state }
 // newGate is that of a cluster which has had this topic, or none for nil.
 func newGate(t *testing.T, earlier *assignment.Topic) *TopicIDGate {
 	state := &assignment.State{Topics: map[meta.UUID]*assignment.Topic{sourceID: earlier}}
-	notes := absence.At(vfs.OS, t.TempDir())
+	notes := volume.AbsencesAt(vfs.OS, t.TempDir())
 	testutil.Must(t, os.Mkdir(notes.Dir, 0o755))
 	return &TopicIDGate{Volume: SharedVolume{fixedLog{state: state}}, Bucket: Bucket{Notes: notes}, Logger: slog.New(slog.DiscardHandler)}
 }
@@ -76,7 +76,7 @@ func TestIDsThatABucketMayHave(t *testing.T) {
 		g := newGate(t, nil)
 		notes := g.Bucket.Notes
 		testutil.Must(t, notes.NotePurged(sourceID))
-		testutil.Must(t, notes.NoteLost(absence.Log{TopicID: sourceID}, absence.Range{To: 5}))
+		testutil.Must(t, notes.NoteLost(volume.AbsentLog{TopicID: sourceID}, volume.AbsentRange{To: 5}))
 		expect(t, g, "no archiver", "new")
 
 		cut := &bucket.Cut{Time: time.Now().Add(-time.Second)}

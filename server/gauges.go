@@ -45,9 +45,9 @@ func storeMetrics(registry *obs.Registry, store *logstore.Store) {
 	registry.Gauge("kaas_scrub_damaged_segments", func() float64 { return float64(counters.ScrubDamagedSegments.Load()) })
 	counters.RoundSeconds.Store(registry.Histogram("kaas_commit_round_seconds"))
 	counters.TaskSeconds.Store(registry.Histogram("kaas_commit_files_seconds"))
-	volumes := make([]*volume, 0, len(store.Dirs()))
+	volumes := make([]*volumeSpace, 0, len(store.Dirs()))
 	for _, dir := range store.Dirs() {
-		volumes = append(volumes, &volume{dir: dir, ask: func() (int64, int64, error) { return store.Usage(dir) }})
+		volumes = append(volumes, &volumeSpace{dir: dir, ask: func() (int64, int64, error) { return store.Usage(dir) }})
 	}
 	registry.Collect(func(add obs.Add) {
 		census := censusOf(store)
@@ -155,11 +155,11 @@ func (c *storeCensus) add(add obs.Add) {
 	}
 }
 
-// volume asks how full a log directory's volume is. A network volume that is
+// volumeSpace asks how full a log directory's volume is. A network volume that is
 // gone may answer never: then there is no sample, a scrape has waited for
 // metricsVolumeWait, and one question stays open however many scrapes
 // come.
-type volume struct {
+type volumeSpace struct {
 	dir string
 	ask func() (totalBytes, usableBytes int64, err error)
 
@@ -174,7 +174,7 @@ type question struct {
 	err                     error
 }
 
-func (v *volume) usage() (totalBytes, usableBytes int64, ok bool) {
+func (v *volumeSpace) usage() (totalBytes, usableBytes int64, ok bool) {
 	v.mu.Lock()
 	q := v.open
 	if q == nil {
@@ -191,7 +191,7 @@ func (v *volume) usage() (totalBytes, usableBytes int64, ok bool) {
 	}
 }
 
-func (v *volume) answer(q *question) {
+func (v *volumeSpace) answer(q *question) {
 	q.totalBytes, q.usableBytes, q.err = v.ask()
 	v.mu.Lock()
 	v.open = nil

@@ -14,7 +14,7 @@ func TestVolumeThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answer := make(chan error)
 		var asked atomic.Int64
-		v := &volume{ask: func() (int64, int64, error) {
+		v := &volumeSpace{ask: func() (int64, int64, error) {
 			asked.Add(1)
 			return 10, 4, <-answer
 		}}

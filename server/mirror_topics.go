@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/volume"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/mirror"
@@ -21,7 +21,7 @@ func (s *Server) mirrorStorage() (mirror.Storage, error) {
 	}
 	fsys, _ := s.store.TrashDir()
 	home := s.store.Known().Home()
-	gate := &mirror.TopicIDGate{Logger: s.logger, Bucket: mirror.Bucket{Notes: absence.At(fsys, home)}}
+	gate := &mirror.TopicIDGate{Logger: s.logger, Bucket: mirror.Bucket{Notes: volume.AbsencesAt(fsys, home)}}
 	if s.bucket != nil {
 		gate.Bucket.Committed, gate.Bucket.Flush = s.committedCut, s.flushCut
 	}

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"kaas/internal/base/absence"
 	"kaas/internal/vfs"
 	"kaas/logstore"
+	"kaas/logstore/volume"
 	"kaas/meta"
 	"kaas/registry/schemaids"
 	"kaas/registry/schemalog"
@@ -45,7 +45,7 @@ func (s *Server) openSchemaIDs() (*schemaids.Dir, error) {
 
 // dirsWithSchemas returns the log directories that may have a topic _schemas. In a cluster those are
 // all brokers', since the trash stays with a holder that has gone.
-func (s *Server) dirsWithSchemas(volume vfs.Volume) (dirs []string, err error) {
+func (s *Server) dirsWithSchemas(vol vfs.Volume) (dirs []string, err error) {
 	i := s.incarnation
 	if i == nil {
 		return s.store.Dirs(), nil
@@ -58,8 +58,8 @@ func (s *Server) dirsWithSchemas(volume vfs.Volume) (dirs []string, err error) {
 		return nil, nil
 	}
 	for _, v := range i.pool.Volumes() {
-		parent := filepath.Join(v.Path, absence.IncarnationsName)
-		entries, listErr := volume.List(parent)
+		parent := filepath.Join(v.Path, volume.IncarnationsName)
+		entries, listErr := vol.List(parent)
 		err = errors.Join(err, listErr)
 		for _, e := range entries {
 			if e.Dir {

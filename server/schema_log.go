@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"kaas/broker"
-	"kaas/internal/base/absence"
 	"kaas/internal/restorenote"
 	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/layout"
+	"kaas/logstore/volume"
 	"kaas/meta"
 	"kaas/registry/schemalog"
 )
@@ -45,7 +45,7 @@ func (s *Server) openSchemaLog() (broker.SchemaOwner, error) {
 // homeVolume returns the home directory, or the root of a cluster's home volume.
 func (s *Server) homeVolume() (_ vfs.Volume, dir string) {
 	fsys, _ := s.store.TrashDir()
-	notes := absence.At(fsys, s.store.Known().Home())
+	notes := volume.AbsencesAt(fsys, s.store.Known().Home())
 	return notes.Volume, filepath.Dir(notes.Dir)
 }
 

@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/internal/limits"
 	"kaas/internal/objstore"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/volume"
 )
 
 var errTooLarge = errors.New("413 too large")
@@ -204,8 +204,8 @@ func TestCompactionWaitsForALostNote(t *testing.T) {
 	f.seal("orders-0", 0, 3)
 	a := archive(t, nil, f.data)
 	a.settle()
-	want, log, lost := a.stored(), absence.Log{TopicID: idOf("orders-0")}, absence.Range{From: 1, To: 2}
-	testutil.Must(t, errors.Join(f.notes().NoteLost(log, lost), f.notes().NoteLost(log, absence.Range{From: 20, To: 30})))
+	want, log, lost := a.stored(), volume.AbsentLog{TopicID: idOf("orders-0")}, volume.AbsentRange{From: 1, To: 2}
+	testutil.Must(t, errors.Join(f.notes().NoteLost(log, lost), f.notes().NoteLost(log, volume.AbsentRange{From: 20, To: 30})))
 	f.write("orders-0/00000000000000000000.log", batches(2, 3))
 	f.checkpoint(layout.CleanedToName, 3)
 	a.settle()

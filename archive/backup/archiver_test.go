@@ -18,12 +18,12 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/internal/objstore"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/volume"
 )
 
 // archived is a volume with an archiver whose rounds the test makes.
@@ -193,8 +193,8 @@ func (f *fixture) checkpoint(name string, offset int64) {
 	testutil.Must(f.t, offsets.Write(vfs.OS, f.data, name))
 }
 
-func (f *fixture) notes() absence.Notes {
-	return absence.At(vfs.OS, f.data)
+func (f *fixture) notes() volume.Absences {
+	return volume.AbsencesAt(vfs.OS, f.data)
 }
 
 func idOf(partition string) (id [16]byte) {

@@ -11,12 +11,12 @@ import (
 	"testing"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/internal/objstore"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/remotelog"
+	"kaas/logstore/volume"
 )
 
 // expire deletes objects as a lifecycle rule does.
@@ -163,7 +163,7 @@ func TestEmptiedPrefixWithEvictedSegmentsFailsTheBackup(t *testing.T) {
 func TestArchiverStartsANewChain(t *testing.T) {
 	b := newBrokenChain(t)
 	b.remove(b.second[1])
-	log, lost := absence.Log{TopicID: idOf("orders-0")}, absence.Range{From: 8, To: 9}
+	log, lost := volume.AbsentLog{TopicID: idOf("orders-0")}, volume.AbsentRange{From: 8, To: 9}
 	testutil.Must(t, b.f.notes().NoteLost(log, lost))
 	for range 3 {
 		if err := b.try(); !errors.Is(err, bucket.ErrDamaged) {

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
@@ -71,7 +70,7 @@ func newTaker(o Options, source source, s *store, logger *slog.Logger) *taker {
 	t := &taker{Options: o, store: s, chunks: &directoryRecords{store: s}, meter: newMeter(o)}
 	t.ledger = ledger{
 		follower: newFollower(source, budget.OpenFiles()/2),
-		logger:   logger, records: t.chunks, notes: absence.At(vfs.OS, source.home()),
+		logger:   logger, records: t.chunks, notes: volume.AbsencesAt(vfs.OS, source.home()),
 		target: o.Dir, directory: true, once: true, tracked: map[string]*tracked{},
 	}
 	t.followed = t.match

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/recovery"
+	"kaas/logstore/volume"
 )
 
 // A log that does not know how much it has lost, as after the loss of its log directory, notes no lost
@@ -30,7 +30,7 @@ func (l *partitionLog) readGaps() error {
 }
 
 // lostInGaps returns the log's gaps in which the entry has records.
-func (p *tracked) lostInGaps() (ranges []absence.Range) {
+func (p *tracked) lostInGaps() (ranges []volume.AbsentRange) {
 	if p.entry == nil || p.log == nil || p.log.gaps == nil || len(p.log.gaps.Ranges) == 0 {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (p *tracked) lostInGaps() (ranges []absence.Range) {
 				break
 			}
 			if len(own.Outside(max(s.Base, r.From), min(s.End, r.To))) > 0 {
-				ranges = append(ranges, absence.Range{From: r.From, To: r.To})
+				ranges = append(ranges, volume.AbsentRange{From: r.From, To: r.To})
 				break
 			}
 		}
@@ -52,7 +52,7 @@ func (p *tracked) lostInGaps() (ranges []absence.Range) {
 // awaitsGap reports whether the log has yet to pass a gap in which the entry has records. Until
 // then it has no record to add.
 func (p *tracked) awaitsGap() bool {
-	return slices.ContainsFunc(p.lostInGaps(), func(r absence.Range) bool { return p.log.end() < r.To })
+	return slices.ContainsFunc(p.lostInGaps(), func(r volume.AbsentRange) bool { return p.log.end() < r.To })
 }
 
 // aimsBelowLoss reports whether a log was read before a gap in it was known.
@@ -78,7 +78,7 @@ func (p *tracked) withOwnGaps(files []bucket.File, segments []*bucket.Segment) [
 	lost, own := p.lostInGaps(), gapsOf(p.entry)
 	for i, r := range ranges {
 		n := headLength(segments, r.To)
-		if n > 0 && slices.Contains(lost, absence.Range{From: r.From, To: r.To}) {
+		if n > 0 && slices.Contains(lost, volume.AbsentRange{From: r.From, To: r.To}) {
 			ranges[i].From = max(r.From, segments[n-1].End)
 		}
 	}

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/internal/contain"
 	"kaas/internal/crc32c"
 	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
+	"kaas/logstore/volume"
 )
 
 // job uploads the sealed segments of one partition as objects, and gathers what is left in packs into
@@ -33,7 +33,7 @@ type job struct {
 	cancel  context.CancelFunc
 	log     partitionLog
 	entry   *bucket.Partition
-	lost    []absence.Range
+	lost    []volume.AbsentRange
 	missing missingObjects
 	shared  bool // the log is a cluster's
 
@@ -99,12 +99,12 @@ func (j *job) failure() error {
 
 // replaces returns the range of segments that a file with the offsets [base, next) takes the place of. It must
 // not split one, nor change records that the volume has lost. Only with extend may it reach the end.
-func replaces(segments []*bucket.Segment, base, next, sizeBytes int64, lost []absence.Range, extend bool) (from, to int, ok bool) {
+func replaces(segments []*bucket.Segment, base, next, sizeBytes int64, lost []volume.AbsentRange, extend bool) (from, to int, ok bool) {
 	from, to = headLength(segments, base), headLength(segments, next)
 	same := to-from == 1 && segments[from].SizeBytes == sizeBytes
 	return from, to, (from == 0 || segments[from-1].End <= base) && (to == 0 || segments[to-1].End <= next) &&
 		(extend || to < len(segments)) &&
-		(same || !slices.ContainsFunc(lost, func(r absence.Range) bool { return r.Overlaps(base, next) }))
+		(same || !slices.ContainsFunc(lost, func(r volume.AbsentRange) bool { return r.Overlaps(base, next) }))
 }
 
 // candidate is a file that the job will upload.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
@@ -77,9 +76,9 @@ func (t *taker) judgeLog(ctx context.Context, p *tracked) (err error) {
 }
 
 // readLosses returns the ranges that the logs have lost and their entries may have.
-func (t *taker) readLosses() (map[absence.Log][]absence.Range, error) {
+func (t *taker) readLosses() (map[volume.AbsentLog][]volume.AbsentRange, error) {
 	var mu sync.Mutex
-	losses := map[absence.Log][]absence.Range{}
+	losses := map[volume.AbsentLog][]volume.AbsentRange{}
 	err := each(t.sortedLogs(), backupCopiers, func(l *partitionLog) error {
 		p := t.tracked[l.name]
 		if p.entry == nil {
@@ -94,7 +93,7 @@ func (t *taker) readLosses() (map[absence.Log][]absence.Range, error) {
 		defer mu.Unlock()
 		for _, r := range lost.Wanted(0) {
 			if len(without([]checkpoint.LostRange{r}, lacking...)) > 0 {
-				losses[p.noted()] = append(losses[p.noted()], absence.Range(r))
+				losses[p.noted()] = append(losses[p.noted()], volume.AbsentRange(r))
 			}
 		}
 		return whileReading(err)

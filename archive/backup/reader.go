@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/logscan"
 	"kaas/internal/objstore"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/logfile"
 	"kaas/logstore/recovery"
 	"kaas/meta"
 )
@@ -22,7 +22,7 @@ type Log struct {
 	// CleanedTo is the offset below which it was compacted, or -1.
 	CleanedTo int64
 	// Segments are read without the checksums of their extents, so the caller must check each batch.
-	Segments []logscan.Segment
+	Segments []logfile.Segment
 	// Mirror is the content of its kaas-mirror, or nil.
 	Mirror []byte
 }
@@ -74,7 +74,7 @@ func (r *Reader) Log(ctx context.Context, topicID meta.UUID, index int32) *Log {
 		}
 	}
 	for _, g := range all[i].Segments {
-		l.Segments = append(l.Segments, logscan.Segment{File: extentReader{ctx, r.from.records, g.Extents}, SizeBytes: g.SizeBytes, BaseOffset: g.Base, NextOffset: g.End})
+		l.Segments = append(l.Segments, logfile.Segment{File: extentReader{ctx, r.from.records, g.Extents}, SizeBytes: g.SizeBytes, BaseOffset: g.Base, NextOffset: g.End})
 	}
 	return l
 }

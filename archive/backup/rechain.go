@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
+	"kaas/logstore/volume"
 )
 
 // rechainPauseRounds is the longest pause between two attempts at a new chain: an hour of failed
@@ -61,7 +61,7 @@ func (a *Archiver) begin(ctx context.Context, s source, place bucket.Place, last
 
 // salvage owns the source.
 func (a *Archiver) salvage(ctx context.Context, s source, place bucket.Place) error {
-	lost, err := absence.Notes{Volume: place.Volume, Dir: place.Dir}.Lost()
+	lost, err := volume.Absences{Volume: place.Volume, Dir: place.Dir}.Lost()
 	if err == nil && len(lost) > 0 {
 		err = errors.New("the volume has lost records that only the damaged chain may have; " +
 			"bring its manifests back, or give them up with kaas backup --full")

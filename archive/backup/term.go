@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/internal/budget"
 	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/volume"
 )
 
 const (
@@ -85,7 +85,7 @@ func beginTerm(ctx context.Context, o ArchiverOptions, s source) (*term, error) 
 			o.Logger.Error("some cuts cannot be restored, and the next is written in full; check what else deletes from the bucket, and run kaas restore --verify-only", "error", err)
 		},
 	})
-	notes := absence.Notes{Volume: place.Volume, Dir: place.Dir}
+	notes := volume.Absences{Volume: place.Volume, Dir: place.Dir}
 	if err == nil {
 		err = errors.Join(place.RecordCut(w.Term(), 0), notes.Prepare())
 	}
@@ -226,7 +226,7 @@ func (t *term) round(ctx context.Context) error {
 }
 
 // forgetLost follows a commit, which shows that no other archiver has the records.
-func (t *term) forgetLost(idle map[absence.Log][]absence.Range) {
+func (t *term) forgetLost(idle map[volume.AbsentLog][]volume.AbsentRange) {
 	for log, ranges := range idle {
 		for _, r := range ranges {
 			if err := t.notes.ForgetLost(log, r); err != nil && t.rounds%t.gatherRounds == 1 {

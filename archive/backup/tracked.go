@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/internal/contain"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/volume"
 	"kaas/meta"
 )
 
@@ -28,7 +28,7 @@ type ledger struct {
 	*follower
 	logger  *slog.Logger
 	records storedRecords
-	notes   absence.Notes
+	notes   volume.Absences
 	// target is the bucket's URL or the directory, and directory says which.
 	target    string
 	directory bool
@@ -37,7 +37,7 @@ type ledger struct {
 	keepsSettings bool // the volume lacks an intact record, which has been logged
 
 	tracked map[string]*tracked // by name
-	lost    map[absence.Log][]absence.Range
+	lost    map[volume.AbsentLog][]volume.AbsentRange
 	tiered  map[meta.UUID]bool
 	lastCut time.Time
 }
@@ -174,12 +174,12 @@ func (t *ledger) aim(p *tracked) {
 }
 
 // lostOf returns the ranges that the volume has lost and the entry has records of.
-func (t *ledger) lostOf(p *tracked) (ranges []absence.Range) {
+func (t *ledger) lostOf(p *tracked) (ranges []volume.AbsentRange) {
 	if p.entry == nil {
 		return nil
 	}
 	all := slices.Concat(t.lost[p.noted()], p.lostInGaps())
-	slices.SortStableFunc(all, func(a, b absence.Range) int { return cmp.Compare(a.To, b.To) })
+	slices.SortStableFunc(all, func(a, b volume.AbsentRange) int { return cmp.Compare(a.To, b.To) })
 	for _, r := range all {
 		if n := headLength(p.entry.Segments, r.To); n > 0 && r.From < p.entry.Segments[n-1].End && r.To > p.entry.LogStart {
 			ranges = append(ranges, r)
@@ -189,29 +189,29 @@ func (t *ledger) lostOf(p *tracked) (ranges []absence.Range) {
 }
 
 // noted names the partition in the volume's notes.
-func (p *tracked) noted() absence.Log {
+func (p *tracked) noted() volume.AbsentLog {
 	key := p.key()
-	return absence.Log{TopicID: key.topicID, Index: key.index}
+	return volume.AbsentLog{TopicID: key.topicID, Index: key.index}
 }
 
 // idleNotes returns the lost ranges that the entries have no records of. Once an entry has the placeholder, its
 // note would keep that from compaction.
-func (t *term) idleNotes() map[absence.Log][]absence.Range {
+func (t *term) idleNotes() map[volume.AbsentLog][]volume.AbsentRange {
 	if len(t.lost) == 0 || t.once { // the command may be writing to another bucket
 		return nil
 	}
-	needed := map[absence.Log][]absence.Range{} // two entries may have one topic id
+	needed := map[volume.AbsentLog][]volume.AbsentRange{} // two entries may have one topic id
 	for _, p := range t.tracked {
 		needed[p.noted()] = append(needed[p.noted()], t.lostOf(p)...)
 	}
 	for log, ranges := range needed {
-		needed[log] = slices.DeleteFunc(slices.Clone(t.lost[log]), func(r absence.Range) bool { return slices.Contains(ranges, r) })
+		needed[log] = slices.DeleteFunc(slices.Clone(t.lost[log]), func(r volume.AbsentRange) bool { return slices.Contains(ranges, r) })
 	}
 	return needed
 }
 
 // lostRemedy says how to end the keeping of a range.
-func (t *ledger) lostRemedy(p *tracked, r absence.Range) string {
+func (t *ledger) lostRemedy(p *tracked, r volume.AbsentRange) string {
 	giveUp := "give them up by removing " + t.notes.LostPath(p.noted(), r)
 	if t.directory {
 		giveUp = "use a new directory"

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"kaas/internal/base/absence"
 	"kaas/internal/clock"
 	"kaas/internal/objstore"
+	"kaas/logstore/volume"
 	"kaas/meta"
 )
 
@@ -149,7 +149,7 @@ func (w *Writer) awaitsPin(c *Cut) (bool, error) {
 				return false, err
 			}
 		} else if lacking > 0 {
-			notes := absence.Notes{Volume: w.place.Volume, Dir: w.place.Dir}
+			notes := volume.Absences{Volume: w.place.Volume, Dir: w.place.Dir}
 			if purged, err := notes.Purged(pin.TopicID); err != nil || !purged {
 				return true, err
 			}

@@ -12,13 +12,13 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/logstore/index"
-	"kaas/logstore/logconfig"
+	"kaas/logstore/layout"
 	"kaas/logstore/remotelog"
 )
 
 // tieredPartition has evicted the offsets below 10.
 type tieredPartition struct {
-	config   logconfig.Config
+	config   layout.Config
 	archived []remotelog.Segment
 	lost     error
 	rebuilt  *remotelog.File

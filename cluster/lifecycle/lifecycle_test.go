@@ -11,10 +11,10 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/cluster/trash"
-	"kaas/internal/base/absence"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore"
+	"kaas/logstore/volume"
 	"kaas/meta"
 )
 
@@ -43,7 +43,7 @@ func TestDeletionWinsOverTheTrash(t *testing.T) {
 	if strings.Contains(c.list(), "orders") || c.files() != 0 {
 		t.Errorf("the trash has %d files and lists %q", c.files(), c.list())
 	}
-	notes := absence.At(c.dir.FS, filepath.Dir(c.dir.Path))
+	notes := volume.AbsencesAt(c.dir.FS, filepath.Dir(c.dir.Path))
 	if err := notes.Volume.MakeDir(notes.Dir); err != nil {
 		t.Fatal(err)
 	}

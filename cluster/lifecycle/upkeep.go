@@ -10,8 +10,8 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/cluster/trash"
-	"kaas/internal/base/absence"
 	"kaas/internal/limits"
+	"kaas/logstore/volume"
 	"kaas/meta"
 )
 
@@ -91,7 +91,7 @@ func (m *Manager) tend(ctx context.Context, state *assignment.State, topics []*a
 func (m *Manager) forget(topics []*assignment.Topic) (edits []edit, err error) {
 	for _, t := range topics {
 		if destroyed(t) && m.age(t.Removal.At) >= removalTombstoneAge && m.cachedResource(t) == nil {
-			if err := absence.At(m.options.Trash.FS, filepath.Dir(m.options.Trash.Path)).NotePurged(t.ID); err != nil {
+			if err := volume.AbsencesAt(m.options.Trash.FS, filepath.Dir(m.options.Trash.Path)).NotePurged(t.ID); err != nil {
 				return edits, err
 			}
 			edits = append(edits, editRemoval(t, func(c *assignment.Change, t *assignment.Topic) bool { c.RemoveTopic(t.ID); return true }))

@@ -19,7 +19,6 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
-	"kaas/logstore/logconfig"
 	"kaas/logstore/volume"
 	"kaas/meta"
 	"kaas/meta/settingsfile"
@@ -271,7 +270,7 @@ func (m *migration) recreateLost(store *logstore.Store) {
 			if listed.TopicID == [16]byte{} || store.Get(key.Topic, key.Partition) != nil {
 				continue
 			}
-			config := logconfig.Default()
+			config := layout.DefaultConfig()
 			config.RetentionMs, config.RetentionBytes = -1, -1
 			if _, err := store.Ensure(key.Topic, listed.TopicID, key.Partition, config); err != nil {
 				m.Logger.Error("a partition cannot be opened and is migrated as it is", "error", err)

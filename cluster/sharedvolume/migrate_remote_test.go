@@ -9,7 +9,6 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
-	"kaas/logstore/logconfig"
 	"kaas/logstore/remotelog"
 	"kaas/meta"
 )
@@ -27,7 +26,7 @@ func TestMigrationsCarryRemoteSegments(t *testing.T) {
 		t.Helper()
 		store := openStore(t, dirs, oldNode)
 		for name, id := range topics {
-			p, err := store.Ensure(name, id, 0, logconfig.Default())
+			p, err := store.Ensure(name, id, 0, layout.DefaultConfig())
 			if testutil.Must(t, err); p.LogStartOffset() != 5 || p.LogEndOffset() != 20 || p.Tier.Tiers().RemoteSegments != 1 {
 				t.Errorf("%s has [%d, %d) and %+v", name, p.LogStartOffset(), p.LogEndOffset(), p.Tier.Tiers())
 			}

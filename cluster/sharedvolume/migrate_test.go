@@ -21,7 +21,6 @@ import (
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
-	"kaas/logstore/logconfig"
 	"kaas/meta"
 )
 
@@ -65,7 +64,7 @@ func writePlain(t *testing.T, dirs []string) int64 {
 		id           meta.UUID
 		index, epoch int32
 	}{{"orders", ordersID, 0, 0}, {"orders", ordersID, 1, 4}, {"stray", strayID, 0, 2}, {longName, trashedID, 0, 0}} {
-		partition, err := store.Ensure(p.topic, p.id, p.index, logconfig.Default())
+		partition, err := store.Ensure(p.topic, p.id, p.index, layout.DefaultConfig())
 		testutil.Must(t, err)
 		_, err = partition.AppendRecords(testutil.SampleBatch(), logstore.AppendOptions{LeaderEpoch: p.epoch})
 		testutil.Must(t, err)
@@ -185,7 +184,7 @@ func checkPlainAgain(t *testing.T, dirs []string, node int32, ends map[string]in
 	if id <= producerID || id > max(producerID+1<<20, checkpoint.ProducerIDAt(time.Now().UnixMilli()+1)) || !store.Known().Complete() || store.Known().Home() != dirs[0] {
 		t.Errorf("producer id %d after %d; missing: %v", id, producerID, store.Known().Missing())
 	}
-	_, strayErr := store.Ensure("stray", strayID, 0, logconfig.Default())
+	_, strayErr := store.Ensure("stray", strayID, 0, layout.DefaultConfig())
 	if testutil.Must(t, errors.Join(err, strayErr)); store.Get("stray", 0).LogEndOffset() == 0 {
 		t.Error("the partition that was set aside is empty")
 	}

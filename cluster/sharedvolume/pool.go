@@ -13,9 +13,9 @@ import (
 	"sync"
 
 	"kaas/cluster/assignment"
-	"kaas/internal/base/absence"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/volume"
 )
 
 // Names in the directory of an incarnation.
@@ -27,7 +27,7 @@ const (
 
 // Names in a volume, and in its cluster directory.
 const (
-	incarnationsName = absence.IncarnationsName
+	incarnationsName = volume.IncarnationsName
 	keptName         = "kept"
 	clusterName      = "cluster"
 	peerKeyName      = "peer-key"

@@ -15,11 +15,11 @@ import (
 	"kaas/archive/httpstore"
 	"kaas/archive/kuberestore"
 	"kaas/cmd/kaas/doctor"
-	"kaas/internal/base/absence"
 	"kaas/internal/clock"
 	"kaas/internal/objstore"
 	"kaas/internal/vfs"
 	"kaas/kube/client"
+	"kaas/logstore/volume"
 	"kaas/meta/config"
 )
 
@@ -172,7 +172,7 @@ func (f *restoreFlags) restore(ctx context.Context, cmd *cobra.Command, o backup
 		return err
 	}
 	if o.Bucket == nil { // the next backup into that directory must learn of deleted topics
-		if err := absence.At(vfs.OS, o.LogDirs[0]).Enable(); err != nil {
+		if err := volume.AbsencesAt(vfs.OS, o.LogDirs[0]).Enable(); err != nil {
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/coord"
-	"kaas/internal/base/logscan"
 	"kaas/logstore"
+	"kaas/logstore/logfile"
 )
 
 // readBytes of the log are read at once while a shard loads.
@@ -100,7 +100,7 @@ func Read(log *logstore.Partition, offset int64, iso logstore.Isolation, scratch
 		MinOneBatch: true,
 		Isolation:   iso,
 	})
-	if damaged, ok := errors.AsType[logscan.Range](err); ok {
+	if damaged, ok := errors.AsType[logfile.DamagedRange](err); ok {
 		return damaged.StandIn(), nil
 	}
 	if err != nil {

@@ -14,7 +14,6 @@ import (
 	"unique"
 
 	"kaas/internal/crc32c"
-	"kaas/internal/storage/unwritten"
 	"kaas/internal/vfs"
 )
 
@@ -233,7 +232,7 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 			continue
 		}
 		written, err := c.copy(f, file(base), size, &e, &expected)
-		if rest, ok := errors.AsType[*unwritten.Error](err); ok {
+		if rest, ok := errors.AsType[*UnwrittenError](err); ok {
 			if err := errors.Join(c.addLater(rest, size, entries[i:]), done(), c.sync()); err != nil {
 				return bytes, err
 			}

@@ -4,13 +4,12 @@ import (
 	"errors"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/unwritten"
 	"kaas/internal/vfs"
 )
 
 // writeUnlessThere writes the batches b to the file f, which is called name. A full copy-on-write
 // file system such as btrfs refuses to overwrite even equal bytes. That is no error if the disk has
-// them already. Otherwise a full volume gives an *unwritten.Error, from the first batch that it lacks.
+// them already. Otherwise a full volume gives an *UnwrittenError, from the first batch that it lacks.
 func writeUnlessThere(fsys vfs.FS, f vfs.File, name string, b []byte, at int64) error {
 	_, err := f.WriteAt(b, at)
 	if !vfs.IsFull(err) {
@@ -29,7 +28,7 @@ func writeUnlessThere(fsys vfs.FS, f vfs.File, name string, b []byte, at int64) 
 			return errors.Join(err, batchErr)
 		}
 		if vfs.CheckOnDisk(fsys, name, vfs.ExpectBytes(at, v)) != nil {
-			return &unwritten.Error{File: name, Position: at, Batches: b, Cause: err}
+			return &UnwrittenError{File: name, Position: at, Batches: b, Cause: err}
 		}
 		b, at = rest, at+int64(len(v))
 	}
@@ -38,7 +37,7 @@ func writeUnlessThere(fsys vfs.FS, f vfs.File, name string, b []byte, at int64) 
 
 // addLater completes rest, which is part of the first of entries, with the others. It fails unless
 // they follow each other without a gap up to the end of a file of this size.
-func (c *Contents) addLater(rest *unwritten.Error, size int64, entries []stored) error {
+func (c *Contents) addLater(rest *UnwrittenError, size int64, entries []stored) error {
 	for _, e := range entries[1:] {
 		if e.BaseOffset != entries[0].BaseOffset || e.Position != rest.End() {
 			return rest.Cause

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/logstore/logconfig"
+	"kaas/logstore/layout"
 )
 
 var codecNames = []string{"uncompressed", "gzip", "snappy", "lz4", "zstd"}
@@ -33,7 +33,7 @@ func logLines(t testing.TB, codec batch.Compression, valueBytes int) (records []
 }
 
 func clientRules() *Rules {
-	config := logconfig.Config{SegmentBytes: 1 << 30, MaxMessageBytes: 1 << 20, TimestampBeforeMaxMs: -1, TimestampAfterMaxMs: 3_600_000}
+	config := layout.Config{SegmentBytes: 1 << 30, MaxMessageBytes: 1 << 20, TimestampBeforeMaxMs: -1, TimestampAfterMaxMs: 3_600_000}
 	return &Rules{Config: &config, FromClient: true}
 }
 

@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/internal/storage/fence"
 	"kaas/internal/vfs"
 	"kaas/logstore/commit"
 	"kaas/logstore/remotelog"
 	"kaas/logstore/segment"
+	"kaas/logstore/volume"
 	"kaas/obs"
 )
 
@@ -18,8 +18,8 @@ type Env struct {
 	*Clock
 	FS        vfs.FS
 	Logger    *slog.Logger
-	Fence     *fence.Guard     // nil: no other broker can take the logs over
-	Bucket    remotelog.Reader // nil: there is no object storage
+	Fence     *volume.FenceGuard // nil: no other broker can take the logs over
+	Bucket    remotelog.Reader   // nil: there is no object storage
 	Segments  *segment.Env
 	Memory    *Memory
 	Committer *commit.Committer

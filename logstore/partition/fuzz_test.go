@@ -6,7 +6,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/testkit/testutil"
-	"kaas/logstore/logconfig"
+	"kaas/logstore/layout"
 )
 
 // Whatever passes the check or is recoded can be read to its end, under any rules and budget.
@@ -27,7 +27,7 @@ func FuzzClientBatch(f *testing.F) {
 			return
 		}
 		rules := Rules{
-			Config: &logconfig.Config{
+			Config: &layout.Config{
 				SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 16,
 				TimestampBeforeMaxMs: math.MaxInt64, TimestampAfterMaxMs: 1000,
 				CleanupCompact: flags&1 != 0, LogAppendTime: flags&2 != 0, MaxDecompressedBytes: int32(flags>>4) * 16,

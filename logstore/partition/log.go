@@ -8,7 +8,7 @@ import (
 
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
-	"kaas/logstore/logconfig"
+	"kaas/logstore/layout"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
 	"kaas/logstore/remote"
@@ -16,7 +16,7 @@ import (
 )
 
 // Config is the effective configuration of a log.
-type Config = logconfig.Config
+type Config = layout.Config
 
 // Log is the log of one partition. Its methods are safe for concurrent use.
 //
@@ -169,7 +169,7 @@ func (l *Log) Logger() *slog.Logger {
 // Unconfigured is the configuration of a log that has not been given one. It is compared by
 // address. It has no cleanup policy, because the topic may keep its records for ever.
 var Unconfigured = func() *Config {
-	c := logconfig.Default()
+	c := layout.DefaultConfig()
 	c.CleanupDelete, c.CleanupCompact, c.RetentionMs, c.RetentionBytes = false, false, -1, -1
 	return &c
 }()

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
-	"kaas/logstore/logconfig"
+	"kaas/logstore/layout"
 )
 
 // The errors of validation.
@@ -24,7 +24,7 @@ var ErrWrongCRC = fmt.Errorf("%w: the CRC32C is wrong", ErrCorruptMessage)
 
 // Rules are what the batches of one append are checked against.
 type Rules struct {
-	*logconfig.Config
+	*layout.Config
 	// Topic and Partition are for the messages about records.
 	Topic     string
 	Partition int32

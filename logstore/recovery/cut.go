@@ -10,11 +10,11 @@ import (
 	"log/slog"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/logscan"
 	"kaas/internal/crc32c"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 )
 
 // This file takes out of the log what follows its last valid batch.
@@ -89,7 +89,7 @@ func (s *scanner) cutTail(i int, reason error) error {
 	}
 	end := g.EndOffset
 	if !s.in.mayDiscard(s.dir.plan, g.EndOffset) {
-		if end, err = logscan.UsedEnd(f, g.SizeBytes, size, g.EndOffset); err != nil {
+		if end, err = logfile.UsedEnd(f, g.SizeBytes, size, g.EndOffset); err != nil {
 			return err
 		}
 	}
@@ -200,7 +200,7 @@ func (d *directory) renameAside(g *Segment) (name string, err error) {
 	if err != nil {
 		return "", err
 	}
-	end, err := logscan.UsedEnd(f, 0, g.SizeBytes, g.BaseOffset)
+	end, err := logfile.UsedEnd(f, 0, g.SizeBytes, g.BaseOffset)
 	if err != nil || end == g.BaseOffset {
 		return "", err
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 
-	"kaas/internal/storage/unwritten"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
@@ -62,7 +61,7 @@ type Served struct {
 	KeepDurable bool
 	// Unwritten is the end of the log, if the caller has applied the commit journal and the volume
 	// had no space for all of it.
-	Unwritten *unwritten.Error
+	Unwritten *journal.UnwrittenError
 }
 
 // cutsAtDurable reports whether exactly the offsets below Served.Durable were acknowledged.

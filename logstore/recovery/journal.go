@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/storage/unwritten"
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
@@ -16,7 +15,7 @@ import (
 
 // applyJournals writes into the segments what the commit journal has of them, and then what an
 // earlier start has kept of it. rest is Served.Unwritten.
-func (l *draft) applyJournals(rest *unwritten.Error) (err error) {
+func (l *draft) applyJournals(rest *journal.UnwrittenError) (err error) {
 	d := l.dir
 	apply := func(c *journal.Contents) (int64, error) {
 		file := func(base int64) string { return d.file(base, layout.LogSuffix) }

@@ -10,11 +10,11 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/logscan"
 	"kaas/internal/crc32c"
 	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 	"kaas/logstore/producer"
 )
 
@@ -216,8 +216,8 @@ func (p *placeholder) abortedInHole() (aborted []index.AbortedTxn, complete bool
 func (p *placeholder) markersSetAside() (map[int64]bool, error) {
 	committed := map[int64]bool{}
 	slices.SortStableFunc(p.dir.plan.SetAside, func(a, b Range) int { return cmp.Compare(a.From, b.From) })
-	w := logscan.Walker{FailOnEIO: true}
-	note := func(b logscan.Batch) {
+	w := logfile.Walker{FailOnEIO: true}
+	note := func(b logfile.Batch) {
 		id := b.Header.ProducerID()
 		if _, seen := committed[id]; seen || !b.Header.IsControl() {
 			return
@@ -234,7 +234,7 @@ func (p *placeholder) markersSetAside() (map[int64]bool, error) {
 		if err != nil {
 			return nil, err
 		}
-		_, err = w.Walk(logscan.Segment{File: sc.File, SizeBytes: sc.Size, BaseOffset: r.From, NextOffset: r.To}, note, func(logscan.Damage) {})
+		_, err = w.Walk(logfile.Segment{File: sc.File, SizeBytes: sc.Size, BaseOffset: r.From, NextOffset: r.To}, note, func(logfile.Damage) {})
 		if err := errors.Join(err, sc.File.Close()); err != nil {
 			return nil, err
 		}

@@ -5,11 +5,11 @@ import (
 	"math"
 	"slices"
 
-	"kaas/internal/base/logscan"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 )
 
 // This file decides which offsets a log must have.
@@ -167,5 +167,5 @@ func (p *Plan) usedEnd(g PlannedSegment) (int64, error) {
 		return 0, err
 	}
 	defer func() { _ = sc.File.Close() }() // only read from
-	return logscan.UsedEnd(sc.File, 0, g.Limit(sc.Size), g.Base)
+	return logfile.UsedEnd(sc.File, 0, g.Limit(sc.Size), g.Base)
 }

@@ -1,10 +1,10 @@
 package recovery
 
 import (
-	"kaas/internal/storage/unwritten"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
+	"kaas/logstore/journal"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"
 	"kaas/logstore/remotelog"
@@ -44,7 +44,7 @@ type Result struct {
 	// DirUnsynced says that the name of a file is not durable yet.
 	DirUnsynced bool
 	// Unwritten are the last batches of the log, if a full volume has kept them out of the file.
-	Unwritten *unwritten.Error
+	Unwritten *journal.UnwrittenError
 	// UnrecordedLoss are lost offsets that a full volume has kept out of kaas-lost.
 	UnrecordedLoss checkpoint.LostRange
 }

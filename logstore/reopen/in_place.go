@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/storage/unwritten"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
@@ -77,7 +76,7 @@ func wasTruncated(l *partition.Log) bool {
 
 // restoreFromJournal is step 2. It waits for a commit round that the log may be part of. rest is
 // what found no space in the file, or nil.
-func (o *Opener) restoreFromJournal(x partition.Exclusive) (rest *unwritten.Error, err error) {
+func (o *Opener) restoreFromJournal(x partition.Exclusive) (rest *journal.UnwrittenError, err error) {
 	commits := o.Dir.Commits
 	commits.CloseFailed()
 	commits.BetweenRounds(func() { rest, err = o.replay(x, commits.Status().LastBlock) })
@@ -87,7 +86,7 @@ func (o *Opener) restoreFromJournal(x partition.Exclusive) (rest *unwritten.Erro
 	return rest, commits.Retire()
 }
 
-func (o *Opener) replay(x partition.Exclusive, lastBlock uint64) (rest *unwritten.Error, err error) {
+func (o *Opener) replay(x partition.Exclusive, lastBlock uint64) (rest *journal.UnwrittenError, err error) {
 	l := x.Log()
 	synced, durable := l.Synced(), l.DurableOffset()
 	if synced >= durable {

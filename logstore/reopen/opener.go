@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"kaas/internal/base/absence"
 	"kaas/internal/contain"
 	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
 	"kaas/logstore/scrub"
+	"kaas/logstore/volume"
 )
 
 const (
@@ -28,7 +28,7 @@ type Options struct {
 	Dir              *partition.LogDir
 	MemoryLimitBytes int64
 	// Absences tell a continuous backup which records were lost, so that it keeps its copy.
-	Absences func() absence.Notes
+	Absences func() volume.Absences
 	// These count the bytes that recoveries have read, and those that they have cut off.
 	ScannedBytes, CutBytes *atomic.Int64
 }
@@ -101,8 +101,8 @@ func (o *Opener) NoteLost(l *partition.Log, topicID [16]byte, from, to int64) er
 	if from >= to {
 		return nil
 	}
-	name := absence.Log{TopicID: topicID, Index: l.ID}
-	if err := o.Absences().NoteLost(name, absence.Range{From: from, To: to}); err != nil {
+	name := volume.AbsentLog{TopicID: topicID, Index: l.ID}
+	if err := o.Absences().NoteLost(name, volume.AbsentRange{From: from, To: to}); err != nil {
 		return fmt.Errorf("the offsets %d to %d are lost, and the note that makes the backup keep its "+
 			"copy cannot be written: %w", from, to-1, err)
 	}

@@ -5,10 +5,10 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"kaas/internal/base/logscan"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/logfile"
 	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
@@ -18,7 +18,7 @@ const fileVersion = "1\n"
 // damageFile is the content of kaas-damage. docs/dev/formats/damage.md describes it.
 type damageFile struct {
 	// Segments is keyed by base offset.
-	Segments map[int64][]logscan.Range `json:"segments"`
+	Segments map[int64][]logfile.DamagedRange `json:"segments"`
 }
 
 // readFile returns what the file in a partition's directory names.
@@ -35,7 +35,7 @@ func readFile(fsys vfs.FS, dir string) (f damageFile, err error) {
 
 // writeFile stores the damage that a log's segments have, and removes the file if they have none.
 func writeFile(fsys vfs.FS, dir string, segments []*segment.Segment) error {
-	f := damageFile{Segments: map[int64][]logscan.Range{}}
+	f := damageFile{Segments: map[int64][]logfile.DamagedRange{}}
 	for _, g := range segments {
 		if ranges := g.Damage(); ranges != nil {
 			f.Segments[g.BaseOffset] = ranges

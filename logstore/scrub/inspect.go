@@ -6,11 +6,11 @@ import (
 	"io"
 	"slices"
 
-	"kaas/internal/base/logscan"
 	"kaas/internal/clock"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
@@ -27,7 +27,7 @@ func Inspect(ctx context.Context, l *partition.Log, from, to int64) {
 	if i < 0 {
 		return
 	}
-	known := slices.ContainsFunc(list.All[i].Damage(), func(r logscan.Range) bool {
+	known := slices.ContainsFunc(list.All[i].Damage(), func(r logfile.DamagedRange) bool {
 		return r.FromOffset < to && from <= r.ToOffset
 	})
 	if !known {
@@ -45,7 +45,7 @@ func Restore(env *partition.Env, dir string, segments []*segment.Segment, suspec
 			"finds them again; run kaas doctor", "dir", dir, "error", err)
 	}
 	replaceable := err == nil || errors.Is(err, checkpoint.ErrDamaged)
-	var walker logscan.Walker
+	var walker logfile.Walker
 	for _, g := range segments {
 		ranges := known.Segments[g.BaseOffset]
 		if len(ranges) == 0 && !slices.Contains(suspects, g.BaseOffset) {
@@ -64,7 +64,7 @@ func Restore(env *partition.Env, dir string, segments []*segment.Segment, suspec
 	}
 }
 
-func recheck(w *logscan.Walker, fsys vfs.FS, g *segment.Segment, known []logscan.Range) (_ []logscan.Range, err error) {
+func recheck(w *logfile.Walker, fsys vfs.FS, g *segment.Segment, known []logfile.DamagedRange) (_ []logfile.DamagedRange, err error) {
 	f, err := open(fsys, g)
 	if err != nil {
 		return nil, err
@@ -79,8 +79,8 @@ func recheck(w *logscan.Walker, fsys vfs.FS, g *segment.Segment, known []logscan
 }
 
 // extentOf needs a segment to which nothing is appended meanwhile.
-func extentOf(g *segment.Segment) logscan.Segment {
-	return logscan.Segment{SizeBytes: g.SizeBytes.Load(), BaseOffset: g.BaseOffset, NextOffset: g.EndOffset.Load()}
+func extentOf(g *segment.Segment) logfile.Segment {
+	return logfile.Segment{SizeBytes: g.SizeBytes.Load(), BaseOffset: g.BaseOffset, NextOffset: g.EndOffset.Load()}
 }
 
 // open bypasses the page cache, which may hide what is on the disk and which consumers need. The
@@ -116,7 +116,7 @@ func save(env *partition.Env, dir string, segments []*segment.Segment) {
 
 // verifier reads whole segments of logs that are in use, one at a time.
 type verifier struct {
-	walker logscan.Walker
+	walker logfile.Walker
 	// throttle and onRead are set for the background scrub.
 	throttle *clock.Throttle
 	onRead   func(bytes int)
@@ -125,7 +125,7 @@ type verifier struct {
 // target identifies a segment's content. Its Segment value is replaced when it is idle, and
 // compaction changes its size.
 type target struct {
-	logscan.Segment
+	logfile.Segment
 	log       *partition.Log
 	openCount int32
 	active    bool
@@ -148,7 +148,7 @@ func (t *target) find() *segment.Segment {
 // verify replaces what is known of a segment's damage, and reports whether it has some.
 func (v *verifier) verify(ctx context.Context, l *partition.Log, baseOffset int64) (damaged bool) {
 	t, f, err := openTarget(l, baseOffset)
-	var ranges []logscan.Range
+	var ranges []logfile.DamagedRange
 	if err == nil {
 		t.File = &reader{ctx, v, t, f}
 		ranges, err = v.walker.Ranges(t.Segment)

@@ -1,8 +1,8 @@
 package segment
 
 import (
-	"kaas/internal/storage/unwritten"
 	"kaas/internal/vfs"
+	"kaas/logstore/journal"
 )
 
 // The newest bytes of an active segment may be in memory and not yet in its file; package
@@ -43,7 +43,7 @@ func (g *Segment) OpenBuffer(w *TailWriter, owner TailOwner, at int64) *Tail {
 }
 
 // RestoreBuffer buffers the end of a recovered segment, which its file lacks. Nobody else has g yet.
-func (g *Segment) RestoreBuffer(w *TailWriter, owner TailOwner, rest *unwritten.Error) error {
+func (g *Segment) RestoreBuffer(w *TailWriter, owner TailOwner, rest *journal.UnwrittenError) error {
 	if _, err := g.Open(); err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"kaas/internal/base/logscan"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 )
@@ -14,7 +13,7 @@ import (
 func (e *Env) CountDamagedIn(gauge *atomic.Int64) { e.damaged = gauge }
 
 // Damage returns the ranges that are known to be damaged, in order. They must not be changed.
-func (g *Segment) Damage() []logscan.Range {
+func (g *Segment) Damage() []logfile.DamagedRange {
 	if ranges := g.damage.Load(); ranges != nil {
 		return *ranges
 	}
@@ -23,8 +22,8 @@ func (g *Segment) Damage() []logscan.Range {
 
 // SetDamage replaces the ranges that Read keeps out of its slices. The caller keeps the segment in
 // its partition's list.
-func (g *Segment) SetDamage(ranges []logscan.Range) {
-	var next *[]logscan.Range
+func (g *Segment) SetDamage(ranges []logfile.DamagedRange) {
+	var next *[]logfile.DamagedRange
 	change := int64(0)
 	if len(ranges) > 0 {
 		next, change = new(ranges), 1
@@ -38,8 +37,8 @@ func (g *Segment) SetDamage(ranges []logscan.Range) {
 }
 
 // readAround reads only between the damaged ranges before and behind the offset. If the offset is
-// in one, the error wraps that logscan.Range.
-func (g *Segment) readAround(r readRequest, ranges []logscan.Range) (Slice, error) {
+// in one, the error wraps that logfile.DamagedRange.
+func (g *Segment) readAround(r readRequest, ranges []logfile.DamagedRange) (Slice, error) {
 	visibleEnd := r.end
 	for _, d := range ranges {
 		switch {

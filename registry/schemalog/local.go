@@ -10,8 +10,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/coord/shardlog"
-	"kaas/internal/base/logscan"
 	"kaas/logstore"
+	"kaas/logstore/logfile"
 	"kaas/obs"
 	"kaas/registry"
 )
@@ -179,7 +179,7 @@ func (p *local) hasLastBatch(at position) (found bool, err error) {
 		MinOneBatch: true,
 		Isolation:   logstore.ReadUncommitted,
 	})
-	if _, damaged := errors.AsType[logscan.Range](err); damaged {
+	if _, damaged := errors.AsType[logfile.DamagedRange](err); damaged {
 		return true, nil // a new image could only know less
 	}
 	if err != nil {

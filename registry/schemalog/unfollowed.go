@@ -8,11 +8,11 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/coord/shardlog"
-	"kaas/internal/base/logscan"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 	"kaas/registry/schemaids"
 	"kaas/registry/state"
 )
@@ -77,9 +77,9 @@ func addSegment(to schemaids.Marks, fsys vfs.FS, name string, baseOffset int64) 
 	if err != nil {
 		return err
 	}
-	var w logscan.Walker
-	source := logscan.Segment{File: f, SizeBytes: sizeBytes, BaseOffset: baseOffset, NextOffset: -1}
-	_, err = w.Walk(source, func(b logscan.Batch) { addBatch(to, w.Bytes(b)) }, func(logscan.Damage) {})
+	var w logfile.Walker
+	source := logfile.Segment{File: f, SizeBytes: sizeBytes, BaseOffset: baseOffset, NextOffset: -1}
+	_, err = w.Walk(source, func(b logfile.Batch) { addBatch(to, w.Bytes(b)) }, func(logfile.Damage) {})
 	return err
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"kaas/internal/base/absence"
+	"kaas/logstore/volume"
 )
 
 // This file tells a continuous backup what a repair has given up, so that the bucket keeps its copy.
@@ -17,7 +17,7 @@ func (c *partitionCheck) noteLost(from, to int64) error {
 		return nil
 	}
 	for root, fsys := range c.keepers {
-		if err := absence.At(fsys, root).NoteLost(absence.Log{TopicID: c.topicID, Index: c.key.Partition}, absence.Range{From: from, To: to}); err != nil {
+		if err := volume.AbsencesAt(fsys, root).NoteLost(volume.AbsentLog{TopicID: c.topicID, Index: c.key.Partition}, volume.AbsentRange{From: from, To: to}); err != nil {
 			return fmt.Errorf("cannot record that the bucket must keep the offsets %d to %d: %w", from, to-1, err)
 		}
 	}
@@ -26,9 +26,9 @@ func (c *partitionCheck) noteLost(from, to int64) error {
 
 // forgetRestored withdraws the notes of offsets that are all back.
 func (c *partitionCheck) forgetRestored(report *Report) (err error) {
-	log := absence.Log{TopicID: c.topicID, Index: c.key.Partition}
+	log := volume.AbsentLog{TopicID: c.topicID, Index: c.key.Partition}
 	for root, fsys := range c.keepers {
-		notes := absence.At(fsys, root)
+		notes := volume.AbsencesAt(fsys, root)
 		lost, listErr := notes.Lost()
 		err = errors.Join(err, listErr)
 		for _, r := range lost[log] {

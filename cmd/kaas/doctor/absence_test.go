@@ -10,11 +10,11 @@ import (
 
 	"kaas/archive/backup"
 	"kaas/archive/bucket"
-	"kaas/internal/base/absence"
 	"kaas/internal/objstore"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/logstore/volume"
 )
 
 func logInBucket(t *testing.T, store objstore.Store) []byte {
@@ -56,7 +56,7 @@ func TestRepairLeavesTheBucketsCopy(t *testing.T) {
 			_, err = Repair(t.Context(), Options{Dirs: o.LogDirs, From: "s3://memory", Bucket: store})
 			testutil.Must(t, err)
 			_, err = backup.Take(t.Context(), o)
-			notes, notesErr := absence.At(vfs.OS, dir).Lost()
+			notes, notesErr := volume.AbsencesAt(vfs.OS, dir).Lost()
 			if testutil.Must(t, notesErr); err != nil || !bytes.HasPrefix(logInBucket(t, store), want) || len(notes) > 0 && bytes.HasPrefix(wholeLog(t, dir), want) {
 				t.Errorf("%s in segment %d: after a repair from the bucket: %v, with the notes %v", name, i, err, notes)
 			}

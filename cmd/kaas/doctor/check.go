@@ -16,9 +16,9 @@ import (
 	"kaas/archive/bucket"
 	"kaas/cluster/assignment"
 	"kaas/cluster/sharedvolume"
-	"kaas/internal/base/logscan"
 	"kaas/internal/objstore"
 	"kaas/internal/vfs"
+	"kaas/logstore/logfile"
 )
 
 const (
@@ -186,7 +186,7 @@ func (r *run) look(only map[string]bool) (*Report, *survey, error) {
 	var workers sync.WaitGroup
 	for range min(runtime.GOMAXPROCS(0), doctorWorkers) {
 		workers.Go(func() {
-			walker := new(logscan.Walker)
+			walker := new(logfile.Walker)
 			for i := next.Add(1) - 1; i < int64(len(todo)) && r.ctx.Err() == nil; i = next.Add(1) - 1 {
 				c := r.checkPartition(todo[i], walker)
 				r.progress.donePartitions.Add(1)

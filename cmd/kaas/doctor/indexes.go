@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/internal/base/logscan"
 	"kaas/internal/limits"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 )
 
 // indexCheck compares the index files of a segment with its batches.
@@ -60,7 +60,7 @@ func (c *partitionCheck) readIndexes(g *segmentCheck) *indexCheck {
 }
 
 // follow checks the entries up to a batch. Kafka writes one entry for several batches, so its offset may be a later one's.
-func (x *indexCheck) follow(b logscan.Batch) {
+func (x *indexCheck) follow(b logfile.Batch) {
 	for ; x.at < len(x.offsets); x.at += index.OffsetEntryBytes {
 		offset, position := x.base+int64(binary.BigEndian.Uint32(x.offsets[x.at:])), int64(binary.BigEndian.Uint32(x.offsets[x.at+4:]))
 		if position > b.Position {

@@ -11,7 +11,7 @@ import (
 
 	"kaas/archive/backup"
 	"kaas/codec/batch"
-	"kaas/internal/base/logscan"
+	"kaas/logstore/logfile"
 	"kaas/logstore/recovery"
 )
 
@@ -46,7 +46,7 @@ type lack struct {
 
 // piece is consecutive bytes of a segment of the backup, which stand for the offsets [from, to).
 type piece struct {
-	source              *logscan.Segment
+	source              *logfile.Segment
 	position, sizeBytes int64
 	from, to            int64
 }
@@ -68,7 +68,7 @@ func (s *lacks) add(l *lack) {
 	s.all = append(s.all, l)
 }
 
-func (s *lacks) follow(g *segmentCheck, b logscan.Batch) {
+func (s *lacks) follow(g *segmentCheck, b logfile.Batch) {
 	v := b.Header
 	if !isPlaceholder(v) {
 		for ; s.waiting < len(s.all); s.waiting++ {
@@ -131,7 +131,7 @@ func (c *partitionCheck) match(log *backup.Log) error {
 		// A batch also stands for the offsets before it that compaction has left unused, unless damage is there.
 		next := source.BaseOffset
 		var readErr error
-		_, err := c.walker.Walk(*source, func(b logscan.Batch) {
+		_, err := c.walker.Walk(*source, func(b logfile.Batch) {
 			v := b.Header
 			p := piece{source, b.Position, int64(v.SizeBytes()), min(next, v.BaseOffset()), v.LastOffset() + 1}
 			if next = p.to; b.Corrected != "" || isPlaceholder(v) {
@@ -140,7 +140,7 @@ func (c *partitionCheck) match(log *backup.Log) error {
 			for i := firstAbove(p.from); concerns(i, p.to); i++ {
 				readErr = cmp.Or(readErr, c.offer(all[i], v, p))
 			}
-		}, func(d logscan.Damage) { next = max(next, d.ToOffset) })
+		}, func(d logfile.Damage) { next = max(next, d.ToOffset) })
 		if err = cmp.Or(err, readErr); err != nil {
 			return err
 		}

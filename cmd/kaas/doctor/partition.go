@@ -7,12 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kaas/internal/base/logscan"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 	"kaas/logstore/producer"
 	"kaas/logstore/recovery"
 )
@@ -22,7 +22,7 @@ type partitionCheck struct {
 	*run
 	*partition
 	findings
-	walker *logscan.Walker
+	walker *logfile.Walker
 
 	plan      *recovery.Plan
 	stop      *recovery.StopMark // nil: the last stop was not clean
@@ -39,7 +39,7 @@ type partitionCheck struct {
 	relist bool    // a repair writes kaas-remote from the bucket
 }
 
-func (r *run) checkPartition(p *partition, walker *logscan.Walker) *partitionCheck {
+func (r *run) checkPartition(p *partition, walker *logfile.Walker) *partitionCheck {
 	c := &partitionCheck{run: r, partition: p, walker: walker}
 	if err := c.check(); err != nil && !(errors.Is(err, fs.ErrNotExist) && p.dir.inUse) {
 		c.failed(kindPartition, p.path, "", err, nil)

@@ -14,12 +14,12 @@ import (
 
 	"kaas/archive/backup"
 	"kaas/codec/batch"
-	"kaas/internal/base/logscan"
 	"kaas/internal/objstore"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
 )
@@ -361,7 +361,7 @@ func (r *run) repairPartition(p *partition, report *Report) error {
 
 // checkAndFix checks a partition and repairs its small files.
 func (r *run) checkAndFix(p *partition) (*partitionCheck, error) {
-	c := r.checkPartition(p, new(logscan.Walker))
+	c := r.checkPartition(p, new(logfile.Walker))
 	if err := r.ctx.Err(); err != nil {
 		return nil, err
 	}

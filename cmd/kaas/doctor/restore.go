@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/logscan"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -192,11 +191,11 @@ func (c *partitionCheck) splice(f vfs.File, g *segmentCheck, all []*lack) error 
 		}
 		return position < replacedTo
 	}
-	err := c.walk(g, func(b logscan.Batch) {
+	err := c.walk(g, func(b logfile.Batch) {
 		if !replaced(b.Position) {
 			copyErr = cmp.Or(copyErr, c.copyBatch(out, b))
 		}
-	}, func(d logscan.Damage) {
+	}, func(d logfile.Damage) {
 		if !replaced(d.Position) && !(d.Zeros && d.ToOffset < 0) { // zeros at the end would stand before a missing piece
 			copyErr = cmp.Or(copyErr, c.walker.Copy(out, d.Position, d.Position+d.SizeBytes))
 		}

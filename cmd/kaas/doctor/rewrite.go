@@ -13,13 +13,12 @@ import (
 	"time"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/logscan"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
-	"kaas/logstore/logconfig"
+	"kaas/logstore/logfile"
 	"kaas/logstore/recovery"
 )
 
@@ -76,7 +75,7 @@ func (c *partitionCheck) writeSegment(f vfs.File, g *segmentCheck) error {
 	out := bufio.NewWriterSize(io.NewOffsetWriter(f, 0), limits.ScanBufferBytes) // Flush returns the first error of a write
 	holes, epoch := g.holes, int32(-1)
 	var copyErr error
-	err := c.walk(g, func(b logscan.Batch) {
+	err := c.walk(g, func(b logfile.Batch) {
 		if epoch < 0 {
 			epoch = b.Header.PartitionLeaderEpoch()
 		}
@@ -85,7 +84,7 @@ func (c *partitionCheck) writeSegment(f vfs.File, g *segmentCheck) error {
 		}
 		epoch = b.Header.PartitionLeaderEpoch()
 		copyErr = cmp.Or(copyErr, c.copyBatch(out, b))
-	}, func(logscan.Damage) {})
+	}, func(logfile.Damage) {})
 	for _, h := range holes {
 		_, _ = out.Write(h.placeholder(max(epoch, 0)))
 	}
@@ -93,7 +92,7 @@ func (c *partitionCheck) writeSegment(f vfs.File, g *segmentCheck) error {
 }
 
 // copyBatch writes the batch that is being visited, with its corrected header.
-func (c *partitionCheck) copyBatch(out io.Writer, b logscan.Batch) error {
+func (c *partitionCheck) copyBatch(out io.Writer, b logfile.Batch) error {
 	if _, err := out.Write(b.Header); err != nil {
 		return err
 	}
@@ -129,7 +128,7 @@ func (c *partitionCheck) recover(fsys vfs.FS, report *Report) error {
 		Mode:               recovery.AtStart,
 		Known:              known,
 		NowMs:              time.Now().UnixMilli(),
-		IndexIntervalBytes: int64(logconfig.Default().IndexIntervalBytes),
+		IndexIntervalBytes: int64(layout.DefaultConfig().IndexIntervalBytes),
 		Lost:               func(_ [16]byte, from, to int64) error { return c.noteLost(from, to) },
 	})
 	if err == nil {

@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/logscan"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 	"kaas/logstore/recovery"
 )
 
@@ -99,8 +99,8 @@ func closeOnError(f vfs.File, err error) error {
 	return nil
 }
 
-func (g *segmentCheck) bytes(r io.ReaderAt) logscan.Segment {
-	return logscan.Segment{File: r, SizeBytes: g.sizeBytes, BaseOffset: g.Base, NextOffset: g.Next}
+func (g *segmentCheck) bytes(r io.ReaderAt) logfile.Segment {
+	return logfile.Segment{File: r, SizeBytes: g.sizeBytes, BaseOffset: g.Base, NextOffset: g.Next}
 }
 
 func (c *partitionCheck) checkSegment(g *segmentCheck) error {
@@ -115,7 +115,7 @@ func (c *partitionCheck) checkSegment(g *segmentCheck) error {
 	c.checkLength(g)
 	indexes := c.readIndexes(g)
 	c.readAborted(g)
-	g.end, err = c.walker.Walk(g.bytes(r), func(b logscan.Batch) {
+	g.end, err = c.walker.Walk(g.bytes(r), func(b logfile.Batch) {
 		c.batches++
 		if b.Corrected != "" {
 			g.rewrite = true
@@ -126,7 +126,7 @@ func (c *partitionCheck) checkSegment(g *segmentCheck) error {
 		if b.Header.IsTransactional() {
 			c.followTransaction(g, b)
 		}
-	}, func(d logscan.Damage) { c.damaged(g, d) })
+	}, func(d logfile.Damage) { c.damaged(g, d) })
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (c *partitionCheck) expectedEnd(g *segmentCheck) int64 {
 	return c.endFloor
 }
 
-func (c *partitionCheck) damaged(g *segmentCheck, d logscan.Damage) {
+func (c *partitionCheck) damaged(g *segmentCheck, d logfile.Damage) {
 	if d.ToOffset < 0 {
 		// A crash leaves zeros or an unfinished write after the acknowledged records.
 		atNext := g.Next == d.FromOffset || c.plan.Gaps.Past(d.FromOffset) == g.Next && d.Zeros
@@ -252,26 +252,26 @@ func (c *partitionCheck) checkSetAside(g *segmentCheck) error {
 func (c *partitionCheck) countRestorable(g *segmentCheck, name string) (intact int, err error) {
 	placeholder, damagedFirst := true, false
 	c.txns.decided = map[int64]bool{}
-	err = c.walk(g, func(b logscan.Batch) {
+	err = c.walk(g, func(b logfile.Batch) {
 		v := b.Header
 		placeholder = placeholder && isPlaceholder(v)
 		if placeholder && v.IsControl() {
 			c.txns.decided[v.ProducerID()] = c.readMarker(b).IsCommit()
 		}
-	}, func(logscan.Damage) { placeholder = false })
+	}, func(logfile.Damage) { placeholder = false })
 	if err != nil || !placeholder {
 		return 0, err
 	}
-	err = c.walk(&segmentCheck{PlannedSegment: g.PlannedSegment, source: name}, func(b logscan.Batch) {
+	err = c.walk(&segmentCheck{PlannedSegment: g.PlannedSegment, source: name}, func(b logfile.Batch) {
 		damagedFirst = damagedFirst || b.Position == 0 && b.Corrected != ""
 		if damagedFirst {
 			intact++
 		}
-	}, func(d logscan.Damage) { damagedFirst = damagedFirst || d.Position == 0 })
+	}, func(d logfile.Damage) { damagedFirst = damagedFirst || d.Position == 0 })
 	return intact, err
 }
 
-func (c *partitionCheck) walk(g *segmentCheck, visit func(logscan.Batch), damaged func(logscan.Damage)) error {
+func (c *partitionCheck) walk(g *segmentCheck, visit func(logfile.Batch), damaged func(logfile.Damage)) error {
 	r, err := c.open(g)
 	if err != nil {
 		return err

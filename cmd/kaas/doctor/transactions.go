@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"kaas/codec/batch"
-	"kaas/internal/base/logscan"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/logfile"
 	"kaas/logstore/producer"
 )
 
@@ -53,14 +53,14 @@ func (c *partitionCheck) readAborted(g *segmentCheck) {
 }
 
 // readMarker returns the zero marker for a control batch that is none, such as one that compaction has emptied.
-func (c *partitionCheck) readMarker(b logscan.Batch) (m producer.Marker) {
+func (c *partitionCheck) readMarker(b logfile.Batch) (m producer.Marker) {
 	if b.Header.SizeBytes() <= 2*markerBytes {
 		m, _ = producer.ParseMarker(c.walker.Bytes(b))
 	}
 	return m
 }
 
-func (c *partitionCheck) followTransaction(g *segmentCheck, b logscan.Batch) {
+func (c *partitionCheck) followTransaction(g *segmentCheck, b logfile.Batch) {
 	t, v := &c.txns, b.Header
 	open := t.open[v.ProducerID()]
 	if !v.IsControl() {

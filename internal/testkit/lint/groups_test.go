@@ -42,7 +42,7 @@ var (
 	module = trees("kaas")
 
 	// logReaders are in internal/base but know the log's file formats, so they count as storage.
-	logReaders = dirs("internal/base/absence", "internal/base/logscan",
+	logReaders = dirs("logstore/volume", "logstore/logfile",
 		"logstore/remotelog")
 	base    = dirs("internal/base", "internal/jsontree").without(logReaders)
 	bottom  = union(base, dirs("obs", "codec/batch"))

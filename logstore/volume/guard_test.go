@@ -1,6 +1,6 @@
 //go:build !nofence
 
-package fence
+package volume
 
 import (
 	"errors"
@@ -15,7 +15,7 @@ func TestCallersShareTheNextRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reads, confirmed atomic.Int64
 		answers := make(chan error)
-		g := New(func() error { return <-answers }, func(error) {}, &reads)
+		g := NewFenceGuard(func() error { return <-answers }, func(error) {}, &reads)
 		count := func(err error) {
 			if err == nil {
 				confirmed.Add(1)
@@ -45,7 +45,7 @@ func TestFirstFailureIsFinal(t *testing.T) {
 	var reads atomic.Int64
 	sealed, ends := errors.New("sealed"), 0
 	answer := sealed
-	g := New(func() error { return answer }, func(error) { ends++ }, &reads)
+	g := NewFenceGuard(func() error { return answer }, func(error) { ends++ }, &reads)
 	for range 2 {
 		if err := g.Confirm(); !errors.Is(err, ErrFenced) || !errors.Is(err, sealed) {
 			t.Errorf("Confirm: %v", err)
@@ -61,7 +61,7 @@ func TestFirstFailureIsFinal(t *testing.T) {
 func TestEndReleasesThoseWhoWaitForAHungRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answers, results := make(chan error), make(chan error)
-		g := New(func() error { return <-answers }, func(error) {}, new(atomic.Int64))
+		g := NewFenceGuard(func() error { return <-answers }, func(error) {}, new(atomic.Int64))
 		for range 2 {
 			go func() { results <- g.Confirm() }()
 			synctest.Wait()
@@ -80,7 +80,7 @@ func TestEndReleasesThoseWhoWaitForAHungRead(t *testing.T) {
 func TestWatchReadsOnlyWhenIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reads atomic.Int64
-		g := New(func() error { return nil }, func(error) {}, &reads)
+		g := NewFenceGuard(func() error { return nil }, func(error) {}, &reads)
 		stop := make(chan struct{})
 		defer close(stop)
 		go g.Watch(time.Second, stop)

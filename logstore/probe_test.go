@@ -1,4 +1,4 @@
-package probe
+package logstore
 
 import (
 	"errors"
@@ -20,7 +20,7 @@ import (
 type asked struct {
 	m      *vfs.Mem
 	before atomic.Pointer[func(vfs.Op) error]
-	p      *Probe
+	p      *dirProbe
 	turns  []string // what changed was told
 }
 
@@ -40,7 +40,7 @@ func ask(t *testing.T) *asked {
 		}
 		return nil
 	}}
-	a.p = New(fsys, "/data", "mine", func() int64 { return time.Since(begun).Milliseconds() + 1 })
+	a.p = newDirProbe(fsys, "/data", "mine", func() int64 { return time.Since(begun).Milliseconds() + 1 })
 	a.p.Start(limits.ProbeIntervalMs, func(fault error) {
 		if fault == nil {
 			a.turns = append(a.turns, "well")

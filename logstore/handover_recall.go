@@ -1,4 +1,4 @@
-package handover
+package logstore
 
 import (
 	"errors"
@@ -14,7 +14,7 @@ import (
 // recallCopyBytes bounds the size of a file that Recall copies.
 const recallCopyBytes = 4 << 20
 
-// Recall takes the files of a log back from the CephFS client of its previous holder. It changes no
+// recallFiles takes the files of a log back from the CephFS client of its previous holder. It changes no
 // content.
 //
 // That client keeps its capabilities on a partition after it has handed it over. The next holder's
@@ -24,7 +24,7 @@ const recallCopyBytes = 4 << 20
 // So the new holder makes those first changes soon, while the other node is most likely alive. It
 // opens the files to which it will append, and replaces by a copy those that it will replace or
 // remove. Segments are too large for that, so their deletion can still wait.
-func Recall(l *partition.Log) error {
+func recallFiles(l *partition.Log) error {
 	var entries []vfs.Entry
 	err := exclusively(l, func(int64) (err error) {
 		entries, err = l.Env.FS.List(l.Path())

@@ -1,4 +1,4 @@
-package logscan
+package logfile
 
 import (
 	"bytes"
@@ -72,11 +72,13 @@ type Walker struct {
 	searchBytes int64 // what the search may still checksum in vain
 }
 
-type header [batch.HeaderBytes]byte
+type walkedHeader [batch.HeaderBytes]byte
 
-func (h *header) view() batch.View { return h[:] }
-func (h *header) size() int64      { return int64(h.view().BatchLengthBytes()) + batch.LogOverheadBytes }
-func (h *header) offsets() int64   { return int64(h.view().LastOffsetDelta()) + 1 }
+func (h *walkedHeader) view() batch.View { return h[:] }
+func (h *walkedHeader) size() int64 {
+	return int64(h.view().BatchLengthBytes()) + batch.LogOverheadBytes
+}
+func (h *walkedHeader) offsets() int64 { return int64(h.view().LastOffsetDelta()) + 1 }
 
 // Walk visits all batches and damaged ranges in order, and returns the offset after the last batch.
 func (w *Walker) Walk(s Segment, visit func(Batch), damaged func(Damage)) (endOffset int64, err error) {
@@ -86,7 +88,7 @@ func (w *Walker) Walk(s Segment, visit func(Batch), damaged func(Damage)) (endOf
 	if w.limit = s.NextOffset; w.limit < 0 {
 		w.limit = s.BaseOffset + min(math.MaxInt32+1, math.MaxInt64-s.BaseOffset)
 	}
-	h := new(header)
+	h := new(walkedHeader)
 	for at := int64(0); at < w.size && w.err == nil; {
 		corrected, end := "", int64(0)
 		reason := w.verify(at, h)
@@ -139,9 +141,9 @@ func (w *Walker) Bytes(b Batch) batch.View {
 }
 
 // readHeader reports whether a header with a possible length is at a position.
-func (w *Walker) readHeader(at int64, h *header) bool {
+func (w *Walker) readHeader(at int64, h *walkedHeader) bool {
 	if w.size-at < batch.HeaderBytes {
-		*h = header{}
+		*h = walkedHeader{}
 		return false
 	}
 	copy(h[:], w.from(at, batch.HeaderBytes))
@@ -150,7 +152,7 @@ func (w *Walker) readHeader(at int64, h *header) bool {
 }
 
 // verify says why there is no intact batch at a position, or returns "".
-func (w *Walker) verify(at int64, h *header) string {
+func (w *Walker) verify(at int64, h *walkedHeader) string {
 	switch {
 	case w.readHeader(at, h):
 		if w.checksum(at+summedAt, at+h.size()) == h.view().CRC() {
@@ -164,19 +166,19 @@ func (w *Walker) verify(at int64, h *header) string {
 }
 
 // fits reports whether the offsets of a batch lie between an offset and the end of the segment.
-func (w *Walker) fits(h *header, from int64) bool {
+func (w *Walker) fits(h *walkedHeader, from int64) bool {
 	base := h.view().BaseOffset()
 	return base >= from && base <= w.limit-h.offsets()
 }
 
 // place checks the base offset and the leader epoch, which the checksum does not cover, against the
 // batches before and after. It corrects them, or says why the batch has no place.
-func (w *Walker) place(h *header, end int64, corrected *string) string {
+func (w *Walker) place(h *walkedHeader, end int64, corrected *string) string {
 	v := h.view()
 	if v.BaseOffset() == w.next && w.fits(h, w.next) && v.PartitionLeaderEpoch() == w.epoch {
 		return ""
 	}
-	var after header
+	var after walkedHeader
 	followed, following := w.readHeader(end, &after), w.segment.NextOffset
 	if followed {
 		following = after.view().BaseOffset()
@@ -200,9 +202,9 @@ func (w *Walker) place(h *header, end int64, corrected *string) string {
 
 // resume finds where the log goes on after the bad batch at a position. whole says that only its
 // length or magic was wrong, and that h has been corrected.
-func (w *Walker) resume(at int64, h *header) (end int64, whole bool) {
+func (w *Walker) resume(at int64, h *walkedHeader) (end int64, whole bool) {
 	ends := func(end int64) bool {
-		if end-at < batch.HeaderBytes || end > w.size || h.offsets() <= 0 || *h == (header{}) || w.checksum(at+summedAt, end) != h.view().CRC() {
+		if end-at < batch.HeaderBytes || end > w.size || h.offsets() <= 0 || *h == (walkedHeader{}) || w.checksum(at+summedAt, end) != h.view().CRC() {
 			return false
 		}
 		binary.BigEndian.PutUint32(h[lengthAt:], uint32(end-at-batch.LogOverheadBytes))
@@ -244,7 +246,7 @@ func (w *Walker) search(at, floor int64) int64 {
 }
 
 func (w *Walker) intact(at, floor int64) bool {
-	var h header
+	var h walkedHeader
 	if !w.readHeader(at, &h) || !w.fits(&h, floor) {
 		return false
 	}
@@ -255,7 +257,7 @@ func (w *Walker) intact(at, floor int64) bool {
 	return false
 }
 
-func (w *Walker) describe(at, end int64, h *header, reason string) Damage {
+func (w *Walker) describe(at, end int64, h *walkedHeader, reason string) Damage {
 	d := Damage{Position: at, SizeBytes: end - at, FromOffset: w.next, ToOffset: -1, Reason: reason, Zeros: true, OneBatch: at+h.size() == end}
 	w.each(at, end, func(b []byte) bool {
 		d.Zeros = bytes.Count(b, []byte{0}) == len(b)
@@ -265,7 +267,7 @@ func (w *Walker) describe(at, end int64, h *header, reason string) Damage {
 		d.Reason, d.Zeros, w.unreadable = reasonEIO, false, false
 	}
 	if end < w.size {
-		var after header
+		var after walkedHeader
 		if d.ToOffset = w.next; w.readHeader(end, &after) && w.fits(&after, w.next) {
 			d.ToOffset = after.view().BaseOffset()
 		}

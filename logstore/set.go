@@ -1,4 +1,4 @@
-package probe
+package logstore
 
 import (
 	"log/slog"
@@ -6,15 +6,15 @@ import (
 	"kaas/internal/vfs"
 )
 
-// Set are the probes of several directories. The zero value is empty. Begin must have returned before anything else is called.
-type Set struct{ all []*Probe }
+// dirProbes are the probes of several directories. The zero value is empty. Begin must have returned before anything else is called.
+type dirProbes struct{ all []*dirProbe }
 
 // Begin asks the directory with a directory.id each intervalMs, never when that is negative.
-func (s *Set) Begin(fsys vfs.FS, logger *slog.Logger, dir, id string, upMs func() int64, intervalMs int64) {
+func (s *dirProbes) Begin(fsys vfs.FS, logger *slog.Logger, dir, id string, upMs func() int64, intervalMs int64) {
 	if intervalMs < 0 {
 		return
 	}
-	p := New(fsys, dir, id, upMs)
+	p := newDirProbe(fsys, dir, id, upMs)
 	s.all = append(s.all, p)
 	p.Start(intervalMs, func(fault error) {
 		if fault != nil {
@@ -26,21 +26,21 @@ func (s *Set) Begin(fsys vfs.FS, logger *slog.Logger, dir, id string, upMs func(
 }
 
 // Stop lets no further question begin.
-func (s *Set) Stop() {
+func (s *dirProbes) Stop() {
 	for _, p := range s.all {
 		p.Stop()
 	}
 }
 
 // Wait returns when the last questions were answered, which may be never; call Stop first.
-func (s *Set) Wait() {
+func (s *dirProbes) Wait() {
 	for _, p := range s.all {
 		p.Wait()
 	}
 }
 
 // Faults says which directories can't be used, and why; nil: all can. It waits for nothing.
-func (s *Set) Faults() (faults []error) {
+func (s *dirProbes) Faults() (faults []error) {
 	for _, p := range s.all {
 		if fault := p.Fault(); fault != nil {
 			faults = append(faults, fault)

@@ -1,4 +1,4 @@
-package fence
+package volume
 
 import (
 	"errors"
@@ -11,9 +11,9 @@ import (
 // ErrFenced is wrapped by every error of a Guard.
 var ErrFenced = errors.New("this broker may no longer write to the shared volume")
 
-// Guard combines the reads of one fence by many goroutines, and remembers the first failure. A nil
+// FenceGuard combines the reads of one fence by many goroutines, and remembers the first failure. A nil
 // Guard confirms everything.
-type Guard struct {
+type FenceGuard struct {
 	check   func() error
 	ended   func(error)
 	reads   *atomic.Int64
@@ -32,17 +32,17 @@ type Guard struct {
 	changed *sync.Cond // a read ended, or the guard failed; uses mu
 }
 
-// New returns a Guard that reads the fence by check, one call at a time, and counts the calls in
+// NewFenceGuard returns a Guard that reads the fence by check, one call at a time, and counts the calls in
 // reads. ended is called once, with the first failure and before any Confirm returns it. Its caller
 // may hold any lock, so it must not block.
-func New(check func() error, ended func(error), reads *atomic.Int64) *Guard {
-	g := &Guard{check: check, ended: ended, reads: reads, done: make(chan struct{})}
+func NewFenceGuard(check func() error, ended func(error), reads *atomic.Int64) *FenceGuard {
+	g := &FenceGuard{check: check, ended: ended, reads: reads, done: make(chan struct{})}
 	g.changed = sync.NewCond(&g.mu)
 	return g
 }
 
 // Err returns the failure, or nil. It does not read the fence.
-func (g *Guard) Err() error {
+func (g *FenceGuard) Err() error {
 	if g == nil {
 		return nil
 	}
@@ -53,12 +53,12 @@ func (g *Guard) Err() error {
 }
 
 // Done is closed after the first failure.
-func (g *Guard) Done() <-chan struct{} { return g.done }
+func (g *FenceGuard) Done() <-chan struct{} { return g.done }
 
 // Confirm returns nil after a read that began after the call has found the fence live. Callers that
 // arrive during a read wait for the next one. It blocks and does not allocate.
-func (g *Guard) Confirm() error {
-	if g == nil || !Enabled {
+func (g *FenceGuard) Confirm() error {
+	if g == nil || !FenceEnabled {
 		return g.Err()
 	}
 	g.mu.Lock()
@@ -84,14 +84,14 @@ func (g *Guard) Confirm() error {
 }
 
 // End makes the guard fail with cause. It does nothing after a failure.
-func (g *Guard) End(cause error) {
+func (g *FenceGuard) End(cause error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.end(cause)
 }
 
 // +checklocks:g.mu
-func (g *Guard) end(cause error) {
+func (g *FenceGuard) end(cause error) {
 	if g.failure.Load() != nil {
 		return
 	}
@@ -103,7 +103,7 @@ func (g *Guard) end(cause error) {
 }
 
 // ConfirmAsync calls done with the result of Confirm, on another goroutine. It does not block.
-func (g *Guard) ConfirmAsync(done func(error)) {
+func (g *FenceGuard) ConfirmAsync(done func(error)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.callbacks = append(g.callbacks, done)
@@ -113,7 +113,7 @@ func (g *Guard) ConfirmAsync(done func(error)) {
 	}
 }
 
-func (g *Guard) serveCallbacks() {
+func (g *FenceGuard) serveCallbacks() {
 	for {
 		g.mu.Lock()
 		callbacks := g.callbacks
@@ -131,7 +131,7 @@ func (g *Guard) serveCallbacks() {
 
 // Watch reads the fence after each interval without a read, until the guard fails or stop is
 // closed. Its own reads count too, so an idle store reads in every second interval.
-func (g *Guard) Watch(interval time.Duration, stop <-chan struct{}) {
+func (g *FenceGuard) Watch(interval time.Duration, stop <-chan struct{}) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for seen := g.reads.Load(); ; {

@@ -1,4 +1,4 @@
-package probe
+package logstore
 
 import (
 	"context"
@@ -24,8 +24,8 @@ const (
 	probeFailures = 3
 )
 
-// Probe asks one directory.
-type Probe struct {
+// dirProbe asks one directory.
+type dirProbe struct {
 	fs      vfs.FS
 	dir, id string
 	upMs    func() int64
@@ -38,27 +38,27 @@ type Probe struct {
 	fault   atomic.Pointer[error] // nil: it answers
 }
 
-// New is for the directory with a directory.id. upMs is a clock for intervals.
-func New(fsys vfs.FS, dir, id string, upMs func() int64) *Probe {
-	p := &Probe{fs: fsys, dir: dir, id: id, upMs: upMs, done: make(chan struct{})}
+// newDirProbe is for the directory with a directory.id. upMs is a clock for intervals.
+func newDirProbe(fsys vfs.FS, dir, id string, upMs func() int64) *dirProbe {
+	p := &dirProbe{fs: fsys, dir: dir, id: id, upMs: upMs, done: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
 // Start asks each intervalMs, and sooner once an answer was an error. changed is called when the directory begins to fail, with why,
 // and when it is well again, with nil.
-func (p *Probe) Start(intervalMs int64, changed func(fault error)) {
+func (p *dirProbe) Start(intervalMs int64, changed func(fault error)) {
 	go p.run(intervalMs, changed)
 }
 
 // Stop lets no further question begin.
-func (p *Probe) Stop() { p.cancel() }
+func (p *dirProbe) Stop() { p.cancel() }
 
 // Wait returns when the last question was answered; call Stop first, and Start before.
-func (p *Probe) Wait() { <-p.done }
+func (p *dirProbe) Wait() { <-p.done }
 
 // Fault says why the directory can't be used, nil: it answers. It waits for nothing.
-func (p *Probe) Fault() error {
+func (p *dirProbe) Fault() error {
 	if since := p.sinceMs.Load(); since != 0 && p.upMs()-since >= limits.CommitStalledMs {
 		return fmt.Errorf("%s: the disk does not answer", p.dir)
 	}
@@ -68,7 +68,7 @@ func (p *Probe) Fault() error {
 	return nil
 }
 
-func (p *Probe) run(intervalMs int64, changed func(error)) {
+func (p *dirProbe) run(intervalMs int64, changed func(error)) {
 	defer close(p.done)
 	pauseMs := intervalMs
 	timer := time.NewTimer(clock.FromMillis(pauseMs))
@@ -92,7 +92,7 @@ func (p *Probe) run(intervalMs int64, changed func(error)) {
 }
 
 // judge lets several errors in a row count, and one answer.
-func (p *Probe) judge(err error, changed func(error)) {
+func (p *dirProbe) judge(err error, changed func(error)) {
 	was := p.fault.Load()
 	switch {
 	case err == nil:
@@ -114,7 +114,7 @@ func (p *Probe) judge(err error, changed func(error)) {
 // notTheDisk are errors of the process or of a full volume, which is written to again when there is room.
 var notTheDisk = []error{unix.ENOSPC, unix.EDQUOT, unix.EMFILE, unix.ENFILE, unix.ENOMEM, unix.EINTR, unix.EAGAIN}
 
-func (p *Probe) ask() error {
+func (p *dirProbe) ask() error {
 	err := p.question()
 	for _, other := range notTheDisk {
 		if errors.Is(err, other) {
@@ -124,7 +124,7 @@ func (p *Probe) ask() error {
 	return err
 }
 
-func (p *Probe) checkIdentity() error {
+func (p *dirProbe) checkIdentity() error {
 	switch m, found, err := checkpoint.ReadMeta(p.fs, p.dir); {
 	case err != nil:
 		return err
@@ -137,7 +137,7 @@ func (p *Probe) checkIdentity() error {
 }
 
 // question is answered by the disk, not by the page cache. The directory comes first: nothing is made in an empty mount point.
-func (p *Probe) question() error {
+func (p *dirProbe) question() error {
 	if err := p.checkIdentity(); err != nil {
 		return err
 	}

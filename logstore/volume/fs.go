@@ -1,4 +1,4 @@
-package fence
+package volume
 
 import (
 	"io/fs"
@@ -10,17 +10,19 @@ import (
 // FS returns a file system that changes nothing after the guard has failed, and that reads the
 // fence before each rename, removal and truncation. It takes no locks on network volumes, where the
 // lock of a dead node stays for minutes. network says that some log directory is on one.
-func (g *Guard) FS(base vfs.FS, network bool) vfs.FS { return &guardedFS{base, g, g.Confirm, network} }
+func (g *FenceGuard) FS(base vfs.FS, network bool) vfs.FS {
+	return &guardedFS{base, g, g.Confirm, network}
+}
 
 // AppendFS is FS without the reads of the fence. It is for the append path, which may run on an
 // event loop and destroys nothing that was acknowledged.
-func (g *Guard) AppendFS(base vfs.FS, network bool) vfs.FS {
+func (g *FenceGuard) AppendFS(base vfs.FS, network bool) vfs.FS {
 	return &guardedFS{base, g, g.Err, network}
 }
 
 type guardedFS struct {
 	vfs.FS
-	guard      *Guard
+	guard      *FenceGuard
 	mayDestroy func() error
 	network    bool
 }

@@ -1,7 +1,4 @@
-// Package handover lets a partition's directory leave its log directory, for another broker or for
-// the trash. The checkpoint files of the log directory stay behind, so what they say about the log
-// goes into a file in its own directory.
-package handover
+package logstore
 
 import (
 	"path/filepath"
@@ -12,9 +9,13 @@ import (
 	"kaas/logstore/recovery"
 )
 
-// Write makes the directory of a paused and synced log complete by itself, so that its next holder
+// MERGED handover lets a partition's directory leave its log directory, for another broker or for
+// the trash. The checkpoint files of the log directory stay behind, so what they say about the log
+// goes into a file in its own directory.
+
+// writeHandover makes the directory of a paused and synced log complete by itself, so that its next holder
 // reads nothing of the log. Nothing that it writes is wrong if the log stays.
-func Write(l *partition.Log) error {
+func writeHandover(l *partition.Log) error {
 	stop, err := partition.FinalCheckpoint(l)
 	if err != nil {
 		return err
@@ -25,9 +26,9 @@ func Write(l *partition.Log) error {
 	return l.Err()
 }
 
-// WriteBounds is for a paused and synced log that leaves although Write has failed. It records the
+// writeHandoverBounds is for a paused and synced log that leaves although Write has failed. It records the
 // offsets that are known without writing any other file.
-func WriteBounds(l *partition.Log) error { return write(l, nil) }
+func writeHandoverBounds(l *partition.Log) error { return write(l, nil) }
 
 func write(l *partition.Log, stop []int64) error {
 	edit := l.BeginEditAnyway()

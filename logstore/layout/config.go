@@ -1,4 +1,4 @@
-package logconfig
+package layout
 
 import "kaas/codec/batch"
 
@@ -47,8 +47,8 @@ type Config struct {
 	MirrorFollowing bool
 }
 
-// Default returns Kafka's defaults for a topic, except FlushMessages: 1 (every acknowledged write is durable).
-func Default() Config {
+// DefaultConfig returns Kafka's defaults for a topic, except FlushMessages: 1 (every acknowledged write is durable).
+func DefaultConfig() Config {
 	const never = int64(1<<63 - 1)
 	return Config{
 		SegmentBytes: 1 << 30, IndexIntervalBytes: 4096, SegmentIndexBytes: 10 << 20, MaxMessageBytes: 1048588,

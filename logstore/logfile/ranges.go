@@ -1,4 +1,4 @@
-package logscan
+package logfile
 
 import (
 	"encoding/binary"
@@ -13,9 +13,9 @@ import (
 // are the intact batches in between.
 const maxRanges = 1024
 
-// Range is a part of a segment that must not be served. It is also the error of a read that begins
+// DamagedRange is a part of a segment that must not be served. It is also the error of a read that begins
 // there. The file kaas-damage stores it as JSON.
-type Range struct {
+type DamagedRange struct {
 	Position  int64 `json:"position"`
 	SizeBytes int64 `json:"sizeBytes"`
 	// FromOffset and the exclusive ToOffset enclose the offsets that it may have held.
@@ -29,15 +29,15 @@ type Range struct {
 }
 
 // End is the position behind the range.
-func (r Range) End() int64 { return r.Position + r.SizeBytes }
+func (r DamagedRange) End() int64 { return r.Position + r.SizeBytes }
 
-func (r Range) Error() string {
+func (r DamagedRange) Error() string {
 	return fmt.Sprintf("the offsets %d to %d are damaged: %s", r.FromOffset, r.ToOffset-1, r.Reason)
 }
 
 // StandIn returns a batch with the range's offsets, which fails its CRC and cannot be decoded. With
 // it, a reader that goes on behind a bad batch treats the range in the same way.
-func (r Range) StandIn() batch.View {
+func (r DamagedRange) StandIn() batch.View {
 	v := make(batch.View, batch.HeaderBytes)
 	offsets := uint32(min(r.ToOffset-r.FromOffset, math.MaxInt32))
 	v.SetBaseOffset(r.FromOffset)
@@ -51,8 +51,8 @@ func (r Range) StandIn() batch.View {
 
 // Ranges returns the damage of a segment in order, including the batches that Walk would correct.
 // The segment's NextOffset must be known.
-func (w *Walker) Ranges(s Segment) (ranges []Range, err error) {
-	add := func(r Range) {
+func (w *Walker) Ranges(s Segment) (ranges []DamagedRange, err error) {
+	add := func(r DamagedRange) {
 		if n := len(ranges); n == maxRanges || n > 0 && ranges[n-1].End() == r.Position {
 			last := &ranges[n-1]
 			last.SizeBytes, last.ToOffset = r.End()-last.Position, r.ToOffset
@@ -66,14 +66,14 @@ func (w *Walker) Ranges(s Segment) (ranges []Range, err error) {
 		from := next
 		next = b.Header.LastOffset() + 1
 		if b.Corrected != "" {
-			add(Range{Position: b.Position, SizeBytes: int64(b.Header.SizeBytes()), FromOffset: from,
+			add(DamagedRange{Position: b.Position, SizeBytes: int64(b.Header.SizeBytes()), FromOffset: from,
 				ToOffset: next, Reason: "the batch's " + b.Corrected + " is wrong"})
 		}
 	}, func(d Damage) {
 		if next = d.ToOffset; next < 0 {
 			next = s.NextOffset
 		}
-		add(Range{Position: d.Position, SizeBytes: d.SizeBytes, FromOffset: d.FromOffset,
+		add(DamagedRange{Position: d.Position, SizeBytes: d.SizeBytes, FromOffset: d.FromOffset,
 			ToOffset: next, Reason: d.Reason, Unreadable: d.Reason == reasonEIO})
 	})
 	if err != nil {
@@ -86,7 +86,7 @@ func (w *Walker) Ranges(s Segment) (ranges []Range, err error) {
 }
 
 // Unchanged reports whether the ranges of a segment have the bytes that Ranges has seen.
-func (w *Walker) Unchanged(s Segment, ranges []Range) (bool, error) {
+func (w *Walker) Unchanged(s Segment, ranges []DamagedRange) (bool, error) {
 	w.window = window{file: s.File, size: s.SizeBytes, buffer: w.buffer, failOnEIO: w.FailOnEIO}
 	for _, r := range ranges {
 		inside := r.Position >= 0 && r.End() <= s.SizeBytes && r.ToOffset <= s.NextOffset

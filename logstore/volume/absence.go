@@ -1,9 +1,4 @@
-// Package absence records why records are no longer on a volume. A backup follows the volume,
-// and could not otherwise tell a deletion from a loss. Each note is an empty file below layout.BucketName,
-// which exists only on a volume that has been backed up. docs/dev/formats/backup.md lists the names.
-//
-// It owns no goroutines and no locks.
-package absence
+package volume
 
 import (
 	"cmp"
@@ -24,13 +19,19 @@ import (
 	"kaas/logstore/layout"
 )
 
+// MERGED absence records why records are no longer on a volume. A backup follows the volume,
+// and could not otherwise tell a deletion from a loss. Each note is an empty file below layout.BucketName,
+// which exists only on a volume that has been backed up. docs/dev/formats/backup.md lists the names.
+//
+// It owns no goroutines and no locks.
+
 const (
 	purgedName = "purged"
 	lostName   = "lost"
 )
 
-// Notes are the notes of one volume.
-type Notes struct {
+// Absences are the notes of one volume.
+type Absences struct {
 	Volume vfs.Volume
 	Dir    string // the path of layout.BucketName
 }
@@ -38,29 +39,29 @@ type Notes struct {
 // IncarnationsName is the directory of a shared volume that has the brokers' log directories.
 const IncarnationsName = "incarnations"
 
-// At returns the notes for a home directory. Those of an incarnation are in the root of its volume.
-func At(fsys vfs.FS, home string) Notes {
+// AbsencesAt returns the notes for a home directory. Those of an incarnation are in the root of its volume.
+func AbsencesAt(fsys vfs.FS, home string) Absences {
 	if parent := filepath.Dir(home); filepath.Base(parent) == IncarnationsName {
 		home = filepath.Dir(parent)
 	}
-	return Notes{Volume: vfs.VolumeAt(fsys, home), Dir: filepath.Join(home, layout.BucketName)}
+	return Absences{Volume: vfs.VolumeAt(fsys, home), Dir: filepath.Join(home, layout.BucketName)}
 }
 
-// Log is a partition of a topic id.
-type Log struct {
+// AbsentLog is a partition of a topic id.
+type AbsentLog struct {
 	TopicID [16]byte
 	Index   int32
 }
 
-// Range is the offsets [From, To).
-type Range struct{ From, To int64 }
+// AbsentRange is the offsets [From, To).
+type AbsentRange struct{ From, To int64 }
 
 // Overlaps reports whether r has one of the offsets [from, to).
-func (r Range) Overlaps(from, to int64) bool { return r.From < to && from < r.To }
+func (r AbsentRange) Overlaps(from, to int64) bool { return r.From < to && from < r.To }
 
 // Enable makes a volume take notes. The brokers must be able to write them, so only their user
 // or root may create the directory.
-func (n Notes) Enable() error {
+func (n Absences) Enable() error {
 	if enabled, err := n.Volume.Exists(n.Dir); enabled || err != nil {
 		return err
 	}
@@ -85,7 +86,7 @@ func (n Notes) Enable() error {
 }
 
 // Prepare makes the directories of the notes while there is room. A note itself needs no block.
-func (n Notes) Prepare() error {
+func (n Absences) Prepare() error {
 	for _, name := range []string{purgedName, lostName} {
 		if err := n.Volume.MakeDir(filepath.Join(n.Dir, name)); err != nil && !vfs.IsFull(err) {
 			return err
@@ -95,10 +96,10 @@ func (n Notes) Prepare() error {
 }
 
 // NotePurged durably records the instruction to destroy a topic's records.
-func (n Notes) NotePurged(topicID [16]byte) error { return n.put(n.PurgedPath(topicID)) }
+func (n Absences) NotePurged(topicID [16]byte) error { return n.put(n.PurgedPath(topicID)) }
 
 // NoteCreated durably withdraws NotePurged from a topic id that is used again.
-func (n Notes) NoteCreated(topicID [16]byte) error {
+func (n Absences) NoteCreated(topicID [16]byte) error {
 	if purged, err := n.Purged(topicID); !purged {
 		return err
 	}
@@ -110,22 +111,24 @@ func (n Notes) NoteCreated(topicID [16]byte) error {
 }
 
 // PurgedPath returns the file that NotePurged creates.
-func (n Notes) PurgedPath(topicID [16]byte) string {
+func (n Absences) PurgedPath(topicID [16]byte) string {
 	return filepath.Join(n.Dir, purgedName, checkpoint.UUIDString(topicID))
 }
 
 // NoteLost durably records that a log has lost acknowledged records. Call it before the log goes on without them.
-func (n Notes) NoteLost(log Log, r Range) error { return n.put(n.LostPath(log, r)) }
+func (n Absences) NoteLost(log AbsentLog, r AbsentRange) error { return n.put(n.LostPath(log, r)) }
 
 // ForgetLost withdraws NoteLost.
-func (n Notes) ForgetLost(log Log, r Range) error { return n.Volume.Remove(n.LostPath(log, r)) }
+func (n Absences) ForgetLost(log AbsentLog, r AbsentRange) error {
+	return n.Volume.Remove(n.LostPath(log, r))
+}
 
 // LostPath returns the file that NoteLost creates.
-func (n Notes) LostPath(log Log, r Range) string {
+func (n Absences) LostPath(log AbsentLog, r AbsentRange) string {
 	return filepath.Join(n.Dir, lostName, fmt.Sprintf("%s.%d.%d.%d", checkpoint.UUIDString(log.TopicID), log.Index, r.From, r.To))
 }
 
-func (n Notes) put(path string) error {
+func (n Absences) put(path string) error {
 	if used, err := n.Volume.Exists(n.Dir); !used {
 		return err
 	}
@@ -142,26 +145,28 @@ func (n Notes) put(path string) error {
 }
 
 // Purged reports whether NotePurged was called.
-func (n Notes) Purged(topicID [16]byte) (bool, error) { return n.Volume.Exists(n.PurgedPath(topicID)) }
+func (n Absences) Purged(topicID [16]byte) (bool, error) {
+	return n.Volume.Exists(n.PurgedPath(topicID))
+}
 
 // Lost returns the lost ranges of each log, by ascending end.
-func (n Notes) Lost() (map[Log][]Range, error) {
+func (n Absences) Lost() (map[AbsentLog][]AbsentRange, error) {
 	dir := filepath.Join(n.Dir, lostName)
 	n.Volume.Revalidate(filepath.Join(dir, "any"))
 	entries, err := n.Volume.List(dir)
-	lost := map[Log][]Range{}
+	lost := map[AbsentLog][]AbsentRange{}
 	for _, e := range entries {
 		if log, r, ok := parseLost(e.Name); ok {
 			lost[log] = append(lost[log], r)
 		}
 	}
 	for _, ranges := range lost {
-		slices.SortFunc(ranges, func(a, b Range) int { return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.From, b.From)) })
+		slices.SortFunc(ranges, func(a, b AbsentRange) int { return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.From, b.From)) })
 	}
 	return lost, err
 }
 
-func parseLost(name string) (log Log, r Range, ok bool) {
+func parseLost(name string) (log AbsentLog, r AbsentRange, ok bool) {
 	parts := strings.Split(name, ".")
 	if len(parts) != 4 {
 		return log, r, false
@@ -170,11 +175,11 @@ func parseLost(name string) (log Log, r Range, ok bool) {
 	index, indexErr := strconv.ParseInt(parts[1], 10, 32)
 	from, fromErr := strconv.ParseInt(parts[2], 10, 64)
 	to, toErr := strconv.ParseInt(parts[3], 10, 64)
-	return Log{id, int32(index)}, Range{from, to}, errors.Join(idErr, indexErr, fromErr, toErr) == nil
+	return AbsentLog{id, int32(index)}, AbsentRange{from, to}, errors.Join(idErr, indexErr, fromErr, toErr) == nil
 }
 
 // ForgetPurged removes the notes of purges before a time.
-func (n Notes) ForgetPurged(before time.Time) error {
+func (n Absences) ForgetPurged(before time.Time) error {
 	dir := filepath.Join(n.Dir, purgedName)
 	entries, err := n.Volume.List(dir)
 	for _, e := range entries {

@@ -1,4 +1,4 @@
-package registry
+package logstore
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 
 func TestMap(t *testing.T) {
 	t.Parallel()
-	m := New[string]()
+	m := newPartitionMap[string]()
 	if p := m.Get("t", 0); p != "" || m.All() != nil && len(m.All()) != 0 {
 		t.Fatalf("an empty map has %q", p)
 	}
@@ -49,7 +49,7 @@ func TestMap(t *testing.T) {
 // Readers see each partition that is there all the time, while others come and go.
 func TestReadersBesideWriter(t *testing.T) {
 	t.Parallel()
-	m := New[int32]()
+	m := newPartitionMap[int32]()
 	for id := range int32(10) {
 		m.Put("t", id, id+1)
 	}

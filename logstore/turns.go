@@ -1,16 +1,16 @@
-package registry
+package logstore
 
 import "sync"
 
-// Turns has who wants the same thing wait for one another. Its zero value is ready.
-type Turns[K comparable] struct {
+// keyedMutex has who wants the same thing wait for one another. Its zero value is ready.
+type keyedMutex[K comparable] struct {
 	mu sync.Mutex
 	// +checklocks:mu
 	busy map[K]chan struct{} // closed when the turn ends
 }
 
 // Take waits for its turn on key and returns what ends it.
-func (t *Turns[K]) Take(key K) (done func()) {
+func (t *keyedMutex[K]) Take(key K) (done func()) {
 	mine := make(chan struct{})
 	for {
 		t.mu.Lock()

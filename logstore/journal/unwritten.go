@@ -1,4 +1,4 @@
-package unwritten
+package journal
 
 import (
 	"fmt"
@@ -8,32 +8,32 @@ import (
 	"kaas/internal/vfs"
 )
 
-// Error is the result of a replay that has written and synced all but the last batches of a log.
-type Error struct {
+// UnwrittenError is the result of a replay that has written and synced all but the last batches of a log.
+type UnwrittenError struct {
 	File     string
 	Position int64 // the file may have any part of Batches from here on, and nothing after them
 	Batches  []byte
 	Cause    error
 }
 
-func (e *Error) Error() string {
+func (e *UnwrittenError) Error() string {
 	return fmt.Sprintf("offsets from %d on are only in the commit journal: %v", e.FirstOffset(), e.Cause)
 }
 
-func (e *Error) Unwrap() error { return e.Cause }
+func (e *UnwrittenError) Unwrap() error { return e.Cause }
 
 // FirstOffset is the offset up to which the log's own files are synced.
-func (e *Error) FirstOffset() int64 { return batch.View(e.Batches).BaseOffset() }
+func (e *UnwrittenError) FirstOffset() int64 { return batch.View(e.Batches).BaseOffset() }
 
 // End is the position after the batches.
-func (e *Error) End() int64 { return e.Position + int64(len(e.Batches)) }
+func (e *UnwrittenError) End() int64 { return e.Position + int64(len(e.Batches)) }
 
 // Overlay returns a file system in which the file seems to have the batches.
-func (e *Error) Overlay(fsys vfs.FS) vfs.FS { return overlayFS{fsys, e} }
+func (e *UnwrittenError) Overlay(fsys vfs.FS) vfs.FS { return overlayFS{fsys, e} }
 
 type overlayFS struct {
 	vfs.FS
-	rest *Error
+	rest *UnwrittenError
 }
 
 func (o overlayFS) Stat(name string) (vfs.Entry, error) {
@@ -63,7 +63,7 @@ func (o overlayFS) Rename(from, to string) error {
 
 type overlayFile struct {
 	vfs.File
-	rest *Error
+	rest *UnwrittenError
 }
 
 func (f overlayFile) Size() (int64, error) { return f.rest.End(), nil }

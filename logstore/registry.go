@@ -1,4 +1,4 @@
-package registry
+package logstore
 
 import (
 	"hash/maphash"
@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 )
 
-// Map holds one P for each topic and number. Get, First and All may be called at any time, also while Put or Remove runs: each
+// partitionMap holds one P for each topic and number. Get, First and All may be called at any time, also while Put or Remove runs: each
 // sees the map as it was before or after.
-type Map[P any] struct {
+type partitionMap[P any] struct {
 	shards [256]shard[P]
 	seed   maphash.Seed
 	// sorted is replaced by an empty one behind each change, and filled by the next All.
@@ -37,15 +37,15 @@ func (l *list[P]) find(id int32) (at int, found bool) {
 	return slices.BinarySearch(l.ids, id)
 }
 
-// New is an empty map.
-func New[P any]() *Map[P] { return &Map[P]{seed: maphash.MakeSeed()} }
+// newPartitionMap is an empty map.
+func newPartitionMap[P any]() *partitionMap[P] { return &partitionMap[P]{seed: maphash.MakeSeed()} }
 
-func (m *Map[P]) shard(topic string) *shard[P] {
+func (m *partitionMap[P]) shard(topic string) *shard[P] {
 	return &m.shards[maphash.String(m.seed, topic)%uint64(len(m.shards))]
 }
 
 // Get returns the partition, or the zero P.
-func (m *Map[P]) Get(topic string, id int32) (p P) {
+func (m *partitionMap[P]) Get(topic string, id int32) (p P) {
 	topics := m.shard(topic).topics.Load()
 	if topics == nil {
 		return p
@@ -58,7 +58,7 @@ func (m *Map[P]) Get(topic string, id int32) (p P) {
 }
 
 // First is one of the topic's partitions; false: there is none.
-func (m *Map[P]) First(topic string) (p P, ok bool) {
+func (m *partitionMap[P]) First(topic string) (p P, ok bool) {
 	if topics := m.shard(topic).topics.Load(); topics != nil {
 		if l := (*topics)[topic]; len(l.items) > 0 {
 			return l.items[0], true
@@ -69,7 +69,7 @@ func (m *Map[P]) First(topic string) (p P, ok bool) {
 
 // All returns every partition, sorted by topic and number.
 // It sorts only after a change: each health check asks for all.
-func (m *Map[P]) All() []P {
+func (m *partitionMap[P]) All() []P {
 	known := m.sorted.Load()
 	if known != nil && *known != nil {
 		return slices.Clone(*known)
@@ -79,7 +79,7 @@ func (m *Map[P]) All() []P {
 	return slices.Clone(all)
 }
 
-func (m *Map[P]) collect() []P {
+func (m *partitionMap[P]) collect() []P {
 	type named struct {
 		topic string
 		items []P
@@ -103,16 +103,16 @@ func (m *Map[P]) collect() []P {
 }
 
 // Put sets the partition and returns the one that was there.
-func (m *Map[P]) Put(topic string, id int32, p P) (old P, had bool) {
+func (m *partitionMap[P]) Put(topic string, id int32, p P) (old P, had bool) {
 	return m.change(topic, id, []int32{id}, []P{p})
 }
 
 // Remove takes the partition out and returns it.
-func (m *Map[P]) Remove(topic string, id int32) (old P, had bool) {
+func (m *partitionMap[P]) Remove(topic string, id int32) (old P, had bool) {
 	return m.change(topic, id, nil, nil)
 }
 
-func (m *Map[P]) change(topic string, id int32, ids []int32, items []P) (old P, had bool) {
+func (m *partitionMap[P]) change(topic string, id int32, ids []int32, items []P) (old P, had bool) {
 	s := m.shard(topic)
 	next := map[string]list[P]{}
 	if now := s.topics.Load(); now != nil {

@@ -1,7 +1,0 @@
-//go:build nofence
-
-package fence
-
-// Enabled is false in this build, which loses acknowledged records. The fault harness uses it to
-// show that it finds such losses.
-const Enabled = false
