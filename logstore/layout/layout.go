@@ -10,8 +10,6 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
-	"kaas/meta/settingsfile"
-	"kaas/registry/schemaids"
 )
 
 // File and directory names, Kafka's (LogFileUtils.java, LogManager.java) except where marked ours.
@@ -62,6 +60,10 @@ const (
 	// RepairName is the directory in which repairs keep the originals of what they change. Ours, but not one of
 	// OwnNames, which the cleanup of a shared volume removes.
 	RepairName = "kaas-repair"
+	// SettingsName has the settings that were last in force. Ours.
+	SettingsName = "kaas-settings"
+	// SchemaIDsName is the directory with the highest schema ids. Ours.
+	SchemaIDsName = "kaas-schema-ids"
 )
 
 // OwnNames are entries of a log directory that are not partitions and need no remark.
@@ -71,7 +73,7 @@ var OwnNames = map[string]bool{
 	CleanedToName: true, journal.Names[0]: true, journal.Names[1]: true, "bootstrap.checkpoint": true, KnownDirsName: true, ProbeName: true,
 	LocalResourcesName: true, InventoryName: true, KubernetesName: true, IncomingName: true, FenceName: true, SizesName: true,
 	KafkaMetadataName: true, ImportedMetadataName: true, SupersedesName: true, restorenote.Name: true,
-	settingsfile.Name: true, schemaids.Name: true,
+	SettingsName: true, SchemaIDsName: true,
 }
 
 // SegmentFile is <dir>/<20 digits><suffix>.

@@ -13,10 +13,11 @@ import (
 	"kaas/internal/crc32c"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
+	"kaas/logstore/layout"
 )
 
 // Name is the file in the home directory, or in the root of a cluster's home volume.
-const Name = "kaas-settings"
+const Name = layout.SettingsName
 
 // The keys that a restore changes.
 const (

@@ -16,10 +16,11 @@ import (
 	"strings"
 
 	"kaas/internal/vfs"
+	"kaas/logstore/layout"
 )
 
 // Name is the directory in the home directory, or in the root of a cluster's home volume.
-const Name = "kaas-schema-ids"
+const Name = layout.SchemaIDsName
 
 const (
 	// All is the scope of a gap, which all contexts leave.
