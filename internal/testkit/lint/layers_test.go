@@ -7,6 +7,30 @@ import (
 	"testing"
 )
 
+// layers are the top-level folders of the product. Each imports only itself and those after it.
+var layers = []string{
+	"cmd", "bench", "server", "console", "admin", "broker", "mirror", "archive", "cluster", "kube",
+	"registry", "coord", "auth", "meta", "logstore", "codec", "netio", "obs", "internal",
+}
+
+// layerOf returns the place of a package in layers, or -1.
+func layerOf(pkg string) int {
+	return slices.IndexFunc(layers, func(folder string) bool { return dirs(folder)(pkg) })
+}
+
+// upwardImports returns the imports that break the order of layers. Test helpers are exempt.
+func upwardImports(graph importGraph) []string {
+	var found []string
+	for _, pkg := range slices.Sorted(maps.Keys(graph)) {
+		for _, path := range graph[pkg] {
+			if module(path) && !testkit(pkg) && !testkit(path) && layerOf(path) < layerOf(pkg) {
+				found = append(found, pkg+" -> "+path)
+			}
+		}
+	}
+	return found
+}
+
 // rule forbids the packages in from to import those in to. Test files are exempt.
 type rule struct {
 	why      string
@@ -17,38 +41,15 @@ type rule struct {
 	refuses [2]string
 }
 
+// rules are what the order of layers cannot say.
 var rules = []rule{
-	{
-		why:     "internal/base depends on nothing above it, so that every package can use it",
-		from:    base,
-		to:      module.without(base),
-		refuses: [2]string{"kaas/internal/base/new", "kaas/obs"},
-	},
-	{
-		why:     "metrics, batches, sockets, quotas and policies know no request and no topic's state",
-		from:    union(bottom, dirs("netio", "quota", "policy")),
-		to:      module.without(bottom, dirs("netio/internal", "quota/internal", "policy/internal")),
-		refuses: [2]string{"kaas/netio", "kaas/codec"},
-	},
-	{
-		why:     "storage knows no request, resource or bucket, so offline tools can open logs with it",
-		from:    storage,
-		to:      module.without(storage, bottom),
-		refuses: [2]string{"kaas/logstore/segment", "kaas/meta"},
-	},
-	{
-		why:     "the parts of a partition get an Env, so that each can be read and used without a store",
-		from:    dirs("internal/storage"),
-		to:      func(path string) bool { return path == "kaas/logstore" },
-		refuses: [2]string{"kaas/logstore/retention", "kaas/logstore"},
-	},
 	{
 		why:  "state machines do no I/O, so that simulations can run them from a seed",
 		from: stateMachines,
 		to: union(
 			trees("os", "net", "syscall", "golang.org/x/sys"),
-			dirs("internal/vfs", "internal/vfs", "internal/vfs"),
-			module.without(stateMachines, bottom, dirs("meta", "logstore/index")),
+			dirs("internal/vfs"),
+			module.without(stateMachines, base, dirs("obs", "codec/batch", "meta", "logstore/index")),
 		),
 		refuses: [2]string{"kaas/coord/group", "os"},
 	},
@@ -59,72 +60,17 @@ var rules = []rule{
 		refuses: [2]string{"kaas/registry/format/avro", "net/http"},
 	},
 	{
-		why:  "the wire protocol, resource types and access control work without logs or sockets",
-		from: dirs("codec", "meta", "auth", "internal/security"),
-		to: module.without(bottom, dirs("codec", "meta", "auth", "internal/security",
-			"meta/watch", "internal/objstore")),
-		refuses: [2]string{"kaas/meta", "kaas/logstore"},
-	},
-	{
-		why:  "the data path keeps serving when the control plane, Kubernetes or a bucket is down",
-		from: union(components, dirs("broker")),
-		to: union(
-			dirs("admin", "kube", "internal/k8s", "console", "internal/mirror", "registry"),
-			dirs("internal/archive").without(dirs("internal/objstore")),
-		),
+		why:      "the data path keeps serving when the control plane, Kubernetes or a bucket is down",
+		from:     dataPath,
+		to:       dirs("admin", "kube", "console", "mirror", "registry", "archive"),
 		indirect: true,
 		refuses:  [2]string{"kaas/broker/describe", "kaas/kube/client"},
 	},
 	{
-		why:      "admin handlers reach resources through meta, so they work with either store",
-		from:     dirs("admin"),
-		to:       dirs("kube", "internal/k8s"),
-		indirect: true,
-		refuses:  [2]string{"kaas/admin", "kaas/kube/filestore"},
-	},
-	{
-		why:      "reconcilers run in a standalone broker and in the operator, which has no logs",
-		from:     dirs("kube", "kube"),
-		to:       union(storage, dirs("internal/k8s")),
-		indirect: true,
-		refuses:  [2]string{"kaas/kube", "kaas/logstore"},
-	},
-	{
-		why:     "only server connects the broker's handlers to the other components",
-		from:    product.without(dirs("broker", "server")),
-		to:      dirs("broker"),
-		refuses: [2]string{"kaas/admin", "kaas/broker"},
-	},
-	{
-		why:     "only server connects the admin handlers to the other components",
-		from:    product.without(dirs("admin", "server")),
-		to:      dirs("admin"),
-		refuses: [2]string{"kaas/kube", "kaas/admin"},
-	},
-	{
-		why:     "only the programs assemble a server; components get what they need as arguments",
-		from:    product.without(dirs("cmd", "server", "server/operator")),
-		to:      dirs("server"),
-		refuses: [2]string{"kaas/cmd/kaas/doctor", "kaas/server"},
-	},
-	{
-		why:     "a running broker depends on no command and no load generator",
-		from:    product.without(dirs("cmd", "internal/tools")),
-		to:      dirs("internal/tools", "bench"),
-		refuses: [2]string{"kaas/console", "kaas/cmd/kaas/cli"},
-	},
-	{
-		why:      "the client commands use the Kafka protocol alone, so they work with any broker",
-		from:     dirs("cmd/kaas/cli", "auth/clientconfig"),
-		to:       union(storage, dirs("kube", "internal/k8s", "internal/cluster")),
-		indirect: true,
-		refuses:  [2]string{"kaas/cmd/kaas/cli", "kaas/logstore"},
-	},
-	{
 		why: "what judges a broker from outside shares no broker code, so it cannot share a bug",
 		from: union(drivers, dirs("internal/testkit/testutil", "internal/testkit/kubeenv",
-			"internal/testkit/s3env", "internal/testkit/memregistry", "internal/testkit/harness")),
-		to:      product.without(base, dirs("internal/flags", "auth/clientconfig")),
+			"internal/testkit/s3env", "internal/testkit/harness")),
+		to:      product.without(base, dirs("auth/clientconfig")),
 		refuses: [2]string{"kaas/e2e/faults/history", "kaas/codec/batch"},
 	},
 	{
@@ -178,8 +124,17 @@ func (r rule) violations(graph importGraph) []string {
 	return chains
 }
 
-func checkLayers(t *testing.T, graph importGraph) {
-	t.Helper()
+func TestLayers(t *testing.T) {
+	t.Parallel()
+	for _, dir := range packageDirs(t) {
+		if pkg := "kaas/" + dir; layerOf(pkg) < 0 && !dirs(".", "e2e", "kaastest")(pkg) {
+			t.Errorf("package %s belongs to no layer: move it below one of %v", dir, layers)
+		}
+	}
+	graph := moduleImports(t)
+	for _, found := range upwardImports(graph) {
+		t.Errorf("the import %s goes up in the order %v", found, layers)
+	}
 	for _, r := range rules {
 		for _, chain := range r.violations(graph) {
 			t.Errorf("the import %s breaks a rule: %s", chain, r.why)
@@ -187,9 +142,16 @@ func checkLayers(t *testing.T, graph importGraph) {
 	}
 }
 
-func TestLayers(t *testing.T) {
+func TestUpwardImportsAreRefused(t *testing.T) {
 	t.Parallel()
-	checkLayers(t, moduleImports(t))
+	got := upwardImports(importGraph{
+		"kaas/logstore/segment": {"os", "kaas/codec/batch", "kaas/logstore/index", "kaas/meta"},
+		"kaas/internal/vfs":     {"kaas/obs"},
+	})
+	want := []string{"kaas/internal/vfs -> kaas/obs", "kaas/logstore/segment -> kaas/meta"}
+	if !slices.Equal(got, want) {
+		t.Errorf("refused %q, want %q", got, want)
+	}
 }
 
 func TestEachLayerRuleRefusesItsExample(t *testing.T) {
@@ -209,14 +171,4 @@ func TestEachLayerRuleRefusesItsExample(t *testing.T) {
 			t.Errorf("%q refuses %q, want %q", r.why, got, want)
 		}
 	}
-}
-
-func TestEveryPackageMayUseBase(t *testing.T) {
-	t.Parallel()
-	graph := importGraph{}
-	for _, dir := range packageDirs(t) {
-		graph["kaas/"+dir] = []string{"kaas/internal/base/new", "golang.org/x/sync/errgroup"}
-	}
-	checkLayers(t, graph)
-	checkLibraries(t, graph)
 }

@@ -17,27 +17,28 @@ var libraries = map[string]group{
 	"github.com/twmb/franz-go/pkg/kbin": speaksKafka,
 	"github.com/twmb/franz-go/pkg/kerr": speaksKafka,
 	"github.com/twmb/franz-go/pkg/kmsg": speaksKafka,
-	"github.com/twmb/franz-go/pkg/sr":   union(drivers, dirs("registry/serde", "internal/tools")),
+	"github.com/twmb/franz-go/pkg/sr":   union(drivers, dirs("registry/serde", "cmd/kaas")),
 	"github.com/twmb/franz-go":          kafkaClients,
 
 	"github.com/panjf2000/gnet":          dirs("netio"),
-	"github.com/klauspost/compress":      dirs("codec/batch", "internal/archive"),
+	"github.com/klauspost/compress":      dirs("codec/batch", "archive"),
 	"github.com/pierrec/lz4":             dirs("codec/batch"),
 	"github.com/VictoriaMetrics/metrics": dirs("obs"),
 	"github.com/grafana/pyroscope-go":    dirs("server/profiling"),
 
 	"k8s.io/utils/third_party/forked/golang/btree": dirs("registry/state"),
 
-	"k8s.io":                       dirs("internal/k8s"),
-	"sigs.k8s.io/yaml":             module.without(components, dirs("broker", "admin")),
+	"k8s.io": dirs("kube/apistore", "kube/cache", "kube/client", "kube/crd", "kube/userkeys",
+		"cluster/lease", "archive/kuberestore", "server/operator"),
+	"sigs.k8s.io/yaml":             module.without(dataPath, dirs("admin")),
 	"go.yaml.in/yaml":              dirs("kube/filestore"),
 	"github.com/fsnotify/fsnotify": dirs("kube/filestore"),
 	"github.com/aws":               dirs("archive/s3store", "auth/clientconfig"),
 	"github.com/Azure":             dirs("archive/azurestore"),
-	"github.com/go-jose/go-jose":   dirs("internal/security"),
+	"github.com/go-jose/go-jose":   dirs("auth/oauth"),
 	"maragu.dev/gomponents":        dirs("console"),
 
-	"github.com/google/cel-go":         dirs("policy", "internal/message"),
+	"github.com/google/cel-go":         dirs("admin/policy", "console/records"),
 	"github.com/bufbuild/protocompile": schemaFormats,
 	"github.com/santhosh-tekuri":       schemaFormats,
 	"github.com/dlclark/regexp2":       schemaFormats,
@@ -45,9 +46,9 @@ var libraries = map[string]group{
 	"google.golang.org/protobuf":       union(schemaFormats, dirs("broker/telemetry")),
 
 	"github.com/spf13/pflag":            dirs("cmd", "internal/flags"),
-	"github.com/spf13/cobra":            dirs("cmd", "bench", "internal/tools"),
+	"github.com/spf13/cobra":            dirs("cmd", "bench", "internal/flags"),
 	"golang.org/x/oauth2":               dirs("auth/clientconfig"),
-	"golang.org/x/term":                 dirs("internal/tools"),
+	"golang.org/x/term":                 dirs("cmd/kaas"),
 	"github.com/hanwen/go-fuse":         dirs("internal/testkit/clouddisk", "internal/testkit/stalefs"),
 	"github.com/google/pprof":           dirs("bench"),
 	"github.com/HdrHistogram":           drivers,
@@ -58,11 +59,13 @@ var libraries = map[string]group{
 var schemaFormats = dirs("registry/serde", "registry/format")
 
 // kafkaClients are the packages that may connect to brokers.
-var kafkaClients = union(drivers, dirs("internal/tools", "internal/mirror",
-	"console", "auth/clientconfig", "internal/testkit/harness"))
+var kafkaClients = union(drivers, dirs("cmd/kaas", "mirror", "console",
+	"auth/clientconfig", "internal/testkit/harness"))
 
 // speaksKafka are the packages that may know Kafka's requests and error codes.
-var speaksKafka = module.without(storage, dirs("netio", "obs", "meta", "auth", "quota", "policy", "kube"))
+var speaksKafka = union(
+	module.without(dirs("logstore", "netio", "obs", "meta", "auth", "admin/policy", "kube")),
+	dirs("auth/audit", "auth/clientconfig", "netio/peer"))
 
 func libraryAllowed(pkg, path string) bool {
 	host, _, _ := strings.Cut(path, "/")
