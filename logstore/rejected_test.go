@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"kaas/codec/batch"
 	"kaas/internal/crc32c"
-	"kaas/internal/testkit/sharedwrites/atomic"
 	"kaas/internal/testkit/testutil"
 )
 

@@ -1,9 +1,8 @@
 package commit
 
 import (
+	"sync"
 	"time"
-
-	"kaas/internal/testkit/sharedwrites/sync"
 )
 
 const (

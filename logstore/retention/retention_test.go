@@ -3,10 +3,10 @@ package retention_test
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"kaas/internal/testkit/sharedwrites/atomic"
 	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/layout"
