@@ -7,7 +7,7 @@ import (
 // EmbedKeys puts the keys of a broker's saved copy into the specs of the users among objects. The
 // users then log in as before, without the API server.
 func EmbedKeys(saved []byte, objects []meta.Object) error {
-	all, err := DecodeKeyRecord(saved)
+	all, err := DecodeKeyRecords(saved)
 	if err != nil {
 		return err
 	}

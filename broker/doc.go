@@ -5,10 +5,10 @@
 // The packages below it do the rest:
 //
 //   - coordinators serves groups and transactions, and describe the cluster's metadata.
-//   - internal/sharefetch serves the consumers of share groups.
-//   - internal/observer decides which topics this broker serves, and publishes them in the catalog of
-//     internal/served. Requests read the catalog without a lock.
-//   - internal/purgatory keeps the fetches that wait, and internal/fetchreply writes their responses.
+//   - sharefetch serves the consumers of share groups.
+//   - observer decides which topics this broker serves, and publishes them in the catalog of
+//     served. Requests read the catalog without a lock.
+//   - purgatory keeps the fetches that wait, and fetchreply writes their responses.
 //
 // Topics, users and settings change through resources, which package admin writes and the reconcilers
 // act on. Produce and Fetch never wait for the resource store.

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// MERGED order makes the requests of one connection take effect in the order of their arrival.
+// The requests of one connection take effect in the order of their arrival.
 //
-// A Gate counts the requests that have started and whose effects are not complete. The next request
-// starts when there is none, or when they all share its Class. The connection's event loop calls the
-// Gate and never blocks in it. A request carries a Ticket, which any goroutine may end.
-// Among Appends, which overlap, a Queue keeps the order.
+// An OrderGate counts the requests that have started and whose effects are not complete. The next
+// request starts when there is none, or when they all share its OrderClass. The connection's event
+// loop calls the gate and never blocks in it. A request carries an OrderTicket, which any goroutine
+// may end. Produce requests overlap, and an AppendQueue keeps their order.
 
 // OrderClass names requests that may overlap, because their handlers keep them in order.
 type OrderClass uint8
@@ -18,16 +18,17 @@ type OrderClass uint8
 const (
 	// OrderAlone overlaps with nothing.
 	OrderAlone OrderClass = iota
-	// OrderAppends are Produce requests. They are appended in order (see Queue) and share commits.
+	// OrderAppends are Produce requests. They are appended in order by an AppendQueue,
+	// and share commits.
 	OrderAppends
 	// OrderGroupEvents enter their coordinator's mailbox before the handler returns, and share commits.
 	OrderGroupEvents
 )
 
-// Gate.state is perTicket for each open ticket, plus waiting while Gate.idle is set.
+// OrderGate.state is perTicket for each open ticket, plus gateWaiting while OrderGate.idle is set.
 const (
-	waiting   = 1
-	perTicket = 2
+	gateWaiting = 1
+	perTicket   = 2
 )
 
 // OrderGate orders one connection. The zero value is idle.
@@ -57,12 +58,12 @@ func (g *OrderGate) Enter(class OrderClass) OrderTicket {
 // and the gate must not be used until then.
 func (g *OrderGate) WhenIdle(f func()) {
 	g.idle = f
-	g.state.Add(waiting + perTicket)
+	g.state.Add(gateWaiting + perTicket)
 	g.leave()
 }
 
 func (g *OrderGate) leave() {
-	if g.state.Add(-perTicket) != waiting {
+	if g.state.Add(-perTicket) != gateWaiting {
 		return
 	}
 	idle := g.idle

@@ -32,3 +32,7 @@ type Session struct {
 
 // AnonymousPrincipal is the principal of a connection that does not authenticate.
 const AnonymousPrincipal = "User:ANONYMOUS"
+
+// CommandsClientName is the client software name that kaas's own commands send in ApiVersions, and
+// their default client id.
+const CommandsClientName = "kaas-cli"

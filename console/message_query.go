@@ -92,7 +92,7 @@ func isFilter(text string) bool {
 	if !filterVariable.MatchString(text) || !filterOperator.MatchString(text) {
 		return false
 	}
-	_, err := records.Compile(records.Query{Filter: text}, consoleDecodeBytes)
+	_, err := records.CompileQuery(records.Query{Filter: text}, consoleDecodeBytes)
 	return err == nil || fieldCondition.MatchString(text)
 }
 
@@ -114,7 +114,7 @@ func parseSearch(by, text string) (q records.Query, _ error) {
 	default:
 		return q, errors.New("a search is by text, regex, key, header or filter")
 	}
-	_, err := records.Compile(q, consoleDecodeBytes)
+	_, err := records.CompileQuery(q, consoleDecodeBytes)
 	return q, err
 }
 
@@ -127,13 +127,13 @@ func parsePartition(text string, partitions int) (int32, error) {
 }
 
 // parsePosition takes a number for an offset. The offset is unset for a time, which is UTC unless it has a zone.
-func parsePosition(content string) (offset int64, timeMs *int64, _ error) {
-	if offset, err := strconv.ParseInt(content, 10, 64); err == nil && offset >= 0 {
+func parsePosition(position string) (offset int64, timeMs *int64, _ error) {
+	if offset, err := strconv.ParseInt(position, 10, 64); err == nil && offset >= 0 {
 		return offset, nil, nil
 	}
-	at, err := text.ParseTime(content, time.Now().UTC())
+	at, err := text.ParseTime(position, time.Now().UTC())
 	if err != nil {
-		return unset, nil, fmt.Errorf("%.100q is neither an offset nor a time such as 2026-01-31 12:00:00, 90m or @1769860800", content)
+		return unset, nil, fmt.Errorf("%.100q is neither an offset nor a time such as 2026-01-31 12:00:00, 90m or @1769860800", position)
 	}
 	return unset, new(max(at.UnixMilli(), 0)), nil
 }

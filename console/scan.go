@@ -70,7 +70,7 @@ func (c *Console) readMessages(ctx context.Context, caller Caller, topic string,
 	s.batchBytes, s.held = c.memory.batchBytes, c.memory.scans.Hold()
 	turns, duration := c.reads, cmp.Or(c.ScanTime, consoleScanTime)
 	if !q.Search.IsEmpty() {
-		if s.matcher, err = records.Compile(q.Search, c.memory.decodeBytes); err != nil {
+		if s.matcher, err = records.CompileQuery(q.Search, c.memory.decodeBytes); err != nil {
 			return nil, err
 		}
 		turns, duration = c.searches, consoleSearchTime

@@ -270,15 +270,15 @@ func (r *partitionReader) addBatch(view batch.View) error {
 	s := r.scan
 	// A stream keeps a decompressor that producers may wait for, so it is only for batches that do
 	// not fit, and a search does not rest within it.
-	recs, err := view.Records(s.batchBytes)
+	iterator, err := view.Records(s.batchBytes)
 	s.streaming = err != nil
 	if s.streaming {
-		recs = view.Stream(batch.Bounds{MaxBytes: consoleScanBytes, MaxRecordBytes: int32(s.batchBytes)})
+		iterator = view.Stream(batch.Bounds{MaxBytes: consoleScanBytes, MaxRecordBytes: int32(s.batchBytes)})
 	}
-	defer recs.Close()
+	defer iterator.Close()
 	var decoded records.Record
-	for !r.stopped && r.next < r.High && recs.Next() {
-		in := recs.Record()
+	for !r.stopped && r.next < r.High && iterator.Next() {
+		in := iterator.Record()
 		if in.Offset >= r.High {
 			return nil
 		} else if in.Offset < r.next {
@@ -301,7 +301,7 @@ func (r *partitionReader) addBatch(view batch.View) error {
 		}
 		r.stopped = r.stopped || !s.Backward && s.records%consoleSearchRecords == 0 && s.spent()
 	}
-	if err := recs.Err(); err != nil {
+	if err := iterator.Err(); err != nil {
 		r.skip(view, false, err)
 	}
 	return nil

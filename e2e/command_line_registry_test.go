@@ -43,7 +43,7 @@ func startApicurio(t *testing.T) string {
 	return url
 }
 
-func registerSchema(t *testing.T, url string, s memregistry.Schema) {
+func registerSchema(t *testing.T, url string, s memregistry.StaticSchema) {
 	body, err := json.Marshal(map[string]any{"schema": s.Text, "schemaType": s.Type, "references": s.References})
 	must(t, err)
 	response, err := http.Post(url+"/subjects/"+s.Subject+"/versions", "application/vnd.schemaregistry.v1+json", bytes.NewReader(body))
@@ -58,11 +58,11 @@ func TestCommandLineWithApicurio(t *testing.T) {
 	testutil.Nightly(t, "downloads a schema registry")
 	t.Parallel()
 	url, b := startApicurio(t), startBrokerWithoutDisk(t)
-	refers := func(name, subject string) []memregistry.Reference {
-		return []memregistry.Reference{{Name: name, Subject: subject, Version: 1}}
+	refers := func(name, subject string) []memregistry.StaticReference {
+		return []memregistry.StaticReference{{Name: name, Subject: subject, Version: 1}}
 	}
 	const draft = `{"$schema":"http://json-schema.org/draft-07/schema#",` // Apicurio recognizes JSON Schema by it
-	for _, s := range []memregistry.Schema{
+	for _, s := range []memregistry.StaticSchema{
 		{Subject: "place", Type: "AVRO", Text: `{"type":"record","name":"Place","namespace":"shop","fields":[{"name":"city","type":"string"}]}`},
 		{Subject: "avro", Type: "AVRO", References: refers("shop.Place", "place"),
 			Text: `{"type":"record","name":"Order","namespace":"shop","fields":[{"name":"id","type":"int"},{"name":"to","type":["null","Place"]}]}`},

@@ -56,7 +56,7 @@ func TestCommandLineWithTheBuiltInRegistry(t *testing.T) {
 	c.prints(consume, `{"id":7}`+"\n")
 	c.prints("consume bills --from-beginning --exit --filter value.total.cents==5", `{"total":{"cents":5}}`+"\n")
 	c.prints(consume+" -X schema.registry.url=", "\x00\x00\x00\x00\x01\x0e\n")
-	other := httptest.NewServer(memregistry.Handler("", memregistry.Schema{Text: `"int"`}))
+	other := httptest.NewServer(memregistry.StaticHandler("", memregistry.StaticSchema{Text: `"int"`}))
 	defer other.Close()
 	c.prints(consume+" -X schema.registry.url="+other.URL, "7\n")
 

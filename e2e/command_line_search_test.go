@@ -58,10 +58,10 @@ func commandLineSearch(c commandLine, b *harness.Broker) {
 }
 
 func commandLineSchemas(c commandLine, _ *harness.Broker) {
-	registry := httptest.NewServer(memregistry.Handler("ann:ann-secret",
-		memregistry.Schema{Subject: "avro", Text: `{"type":"record","name":"O","fields":[{"name":"id","type":"long"}]}`},
-		memregistry.Schema{Subject: "proto", Type: "PROTOBUF", Text: `syntax = "proto3"; message O { int64 id = 1; }`},
-		memregistry.Schema{Subject: "json", Type: "JSON", Text: `{"required":["id"]}`}))
+	registry := httptest.NewServer(memregistry.StaticHandler("ann:ann-secret",
+		memregistry.StaticSchema{Subject: "avro", Text: `{"type":"record","name":"O","fields":[{"name":"id","type":"long"}]}`},
+		memregistry.StaticSchema{Subject: "proto", Type: "PROTOBUF", Text: `syntax = "proto3"; message O { int64 id = 1; }`},
+		memregistry.StaticSchema{Subject: "json", Type: "JSON", Text: `{"required":["id"]}`}))
 	defer registry.Close()
 	wrong := " -X schema.registry.url=" + registry.URL
 	known := wrong + " -X basic.auth.user.info=ann:ann-secret"

@@ -1,16 +1,12 @@
-// Package kube reconciles resources: it makes the status of topics, users and
-// broker configurations follow their spec, through the port meta.ResourceStore
-// only, so that standalone and cluster mode share it. The store of dev mode, which
-// refuses every write, lives here too; the store over files is kube/filestore.
+// Package kube has the reconcilers, which validate resources and make their status follow their
+// spec. They use only a meta.ResourceStore, so standalone and cluster mode share them. Reconcilers
+// starts them all.
 //
-// It is not the place where partitions are made: a reconciler decides what is
-// true (topic id, partition count, effective configuration) and writes that to
-// status; the broker's observer acts on it. It links no Kubernetes client: a store
-// over client-go, which is not there yet, would be a room of its own below this
-// one, so that a standalone start never pays for it.
+// A reconciler decides a topic's id, partition count and effective configuration, and writes them
+// to the status. The broker's observer then creates the partitions.
 //
-// # Goroutines and locks
+// The stores are filestore for files and apistore for an API server. This package has only that of
+// dev mode, which refuses every write, and links no Kubernetes client.
 //
-// StartReconciler, StartUsers and StartBrokerConfig start one goroutine each
-// (Close ends it), which owns all of the reconciler's state; there are no locks.
+// Each reconciler has one goroutine, which owns all of its state and ends with Close.
 package kube

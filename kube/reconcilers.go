@@ -14,11 +14,8 @@ import (
 	"kaas/meta/config"
 )
 
-// MERGED reconcilers starts the reconcilers that validate resources and write their status. They need
-// neither a broker nor a log store, so the operator and kaas validate run the same ones as a broker.
-
-// Hooks connect the reconcilers to a broker in the same process. Each may be nil.
-type Hooks struct {
+// ReconcilerHooks connect the reconcilers to a broker in the same process. Each may be nil.
+type ReconcilerHooks struct {
 	// Capacity refuses the partitions for which the broker has no memory.
 	Capacity *capacity.Ledger
 	// BrokerShareBytes does that in the operator. It returns a broker's memory for resources.
@@ -40,13 +37,14 @@ type Hooks struct {
 	NamedConfigsChanged func(meta.Kind, meta.NamedConfigs)
 }
 
-// Reconcilers is the reconcilers of all kinds. Only one set may run on a resource store. Once they run, they
-// keep the dynamic values of Config up to date.
+// Reconcilers starts the reconcilers of all kinds. They need neither a broker nor a log store, so
+// the operator and kaas validate run the same ones as a broker. Only one set may run on a resource
+// store. Once they run, they keep the dynamic values of Config up to date.
 type Reconcilers struct {
 	Store  meta.ResourceStore
 	Config *config.Broker
 	Logger *slog.Logger
-	Hooks  Hooks
+	Hooks  ReconcilerHooks
 	// AllBrokers reconciles the KafkaBrokerConfigs of every broker id.
 	AllBrokers bool
 	// UnknownBroker says that the configuration is not the brokers', which may have tiering

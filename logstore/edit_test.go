@@ -46,7 +46,7 @@ func TestEditsKeepTheSizeRight(t *testing.T) {
 // A log may fail while it is being edited. Its recovery must then find the list that it had.
 func TestEditOfAFailedLogChangesNothing(t *testing.T) {
 	t.Parallel()
-	h := start(t, inMemory(t), func(o *Options) { o.ReopenIntervalMs = clock.Never })
+	h := start(t, inMemory(t), func(o *Options) { o.ReopenIntervalMs = clock.NeverMs })
 	p := h.partition("t")
 	put(t, p, records("a"))
 	succeed(t, roll(p, h.s.nowMs()))

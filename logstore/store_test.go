@@ -55,7 +55,7 @@ func start(t testing.TB, change ...func(*Options)) *harness {
 	logs := new(logBuffer)
 	h := &harness{t: t, logs: logs, o: Options{JournalBytes: -1, ProbeIntervalMs: -1, Dirs: []string{t.TempDir()}, Logger: slog.New(slog.NewTextHandler(logs, nil))}}
 	// The tests' records are from 1970, so retention would delete them in a test that runs for long.
-	h.o.InitialDelayMs = clock.Never
+	h.o.InitialDelayMs = clock.NeverMs
 	for _, c := range change {
 		c(&h.o)
 	}

@@ -1,10 +1,8 @@
-// Package meta holds what the cluster is: the resources as users write them
-// (KafkaTopic, KafkaUser), the immutable image that readers load with one
-// atomic, and the ports behind which resources live (ResourceStore) and topics
-// are made on demand (TopicCreator).
+// Package meta describes the cluster: the resources as users write them, the table of their kinds,
+// the immutable Image that readers load atomically, and the interfaces through which resources are
+// stored (ResourceStore) and topics are created on demand (TopicCreator).
 //
-// It is not a store, a reconciler or a parser of files: those are package kube.
-// It does no I/O and starts no goroutine.
+// It does no I/O and starts no goroutine. The stores and the reconcilers are in kube.
 //
 // Ownership: an Image and everything reachable from it is immutable from the
 // moment it is handed to Images.Store. Objects that a ResourceStore returns

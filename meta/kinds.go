@@ -4,23 +4,23 @@ import (
 	"errors"
 )
 
-// MERGED kinds is the table of resource kinds. The stores, the brokers' cache, the operator, the
-// CRDs, the console, restore and kaas validate take their kinds from it, and reach the fields that
-// all kinds share through PartsOf.
+// The stores, the brokers' cache, the operator, the CRDs, the console, restore and kaas validate
+// take their resource kinds from kindTable, and reach the fields that all kinds share through
+// PartsOf.
 //
 // Secret and KafkaCluster are not in the table. Kubernetes defines the first, and no store keeps
 // the second.
 
-// table has no field names in its rows, so that the compiler finds a missing column. Topics come
+// kindTable has no field names in its rows, so that the compiler finds a missing column. Topics come
 // first, and a restore creates resources in the reverse order.
-var table = [...]KindInfo{
-	{KindTopic, "kafkatopics", WatchedNamespaces, Required, shapeOf(topicParts)},
-	{KindUser, "kafkausers", WatchedNamespaces, Required, shapeOf(userParts)},
-	{KindBrokerConfig, "kafkabrokerconfigs", OwnNamespace, Required, shapeOf(brokerConfigParts)},
-	{KindGroupConfig, "kafkagroupconfigs", OwnNamespace, Required, shapeOf(configParts)},
-	{KindClientMetrics, "kafkaclientmetrics", OwnNamespace, Required, shapeOf(configParts)},
-	{KindQuota, "kafkaquotas", OwnNamespace, Required, shapeOf(configParts)},
-	{KindSchema, "kafkaschemas", WatchedNamespaces, Optional, shapeOf(schemaParts)},
+var kindTable = [...]KindInfo{
+	{KindTopic, "kafkatopics", WatchedNamespaces, CRDRequired, shapeOf(topicParts)},
+	{KindUser, "kafkausers", WatchedNamespaces, CRDRequired, shapeOf(userParts)},
+	{KindBrokerConfig, "kafkabrokerconfigs", OwnNamespace, CRDRequired, shapeOf(brokerConfigParts)},
+	{KindGroupConfig, "kafkagroupconfigs", OwnNamespace, CRDRequired, shapeOf(configParts)},
+	{KindClientMetrics, "kafkaclientmetrics", OwnNamespace, CRDRequired, shapeOf(configParts)},
+	{KindQuota, "kafkaquotas", OwnNamespace, CRDRequired, shapeOf(configParts)},
+	{KindSchema, "kafkaschemas", WatchedNamespaces, CRDOptional, shapeOf(schemaParts)},
 }
 
 func topicParts(o *KafkaTopic) Parts {
@@ -54,7 +54,7 @@ type KindInfo struct {
 	// Plural is the name in API paths and RBAC rules.
 	Plural string
 	Scope  KindScope
-	Need   KindNeed
+	Need   CRDNeed
 
 	shape shape
 }
@@ -70,26 +70,26 @@ const (
 	WatchedNamespaces
 )
 
-// KindNeed says whether a cluster works without the CRD and the RBAC rules of a kind.
-type KindNeed uint8
+// CRDNeed says whether a cluster works without the CRD and the RBAC rules of a kind.
+type CRDNeed uint8
 
 const (
-	// Required kinds hold up the operator, and a broker's first start.
-	Required KindNeed = iota + 1
-	// Optional is for every new kind, because helm upgrade installs no CRDs. The brokers' cache
-	// keeps these kinds in a form that earlier releases skip, so a kind never becomes Required.
-	Optional
+	// CRDRequired kinds hold up the operator, and a broker's first start.
+	CRDRequired CRDNeed = iota + 1
+	// CRDOptional is for every new kind, because helm upgrade installs no CRDs. The brokers' cache
+	// keeps these kinds in a form that earlier releases skip, so a kind never becomes CRDRequired.
+	CRDOptional
 )
 
-// ErrNotInstalled is wrapped by the errors for an Optional kind whose CRD or RBAC rule is missing.
+// ErrNotInstalled is wrapped by the errors for a CRDOptional kind whose CRD or RBAC rule is missing.
 // The store logs that once. Others carry on without the kind, and keep what they know of it.
 var ErrNotInstalled = errors.New("the kind is not installed")
 
-// InfoOf returns the row of a kind. It is the zero Kind if there is none.
-func InfoOf(name Kind) KindInfo {
-	for i := range table {
-		if table[i].Name == name {
-			return table[i]
+// KindInfoOf returns the row of a kind. It is the zero value if there is none.
+func KindInfoOf(name Kind) KindInfo {
+	for i := range kindTable {
+		if kindTable[i].Name == name {
+			return kindTable[i]
 		}
 	}
 	return KindInfo{}
@@ -101,9 +101,9 @@ func AllKinds() []Kind { return KindsWhere(func(KindInfo) bool { return true }) 
 // KindsWhere returns the names of the kinds that match, in a new slice.
 func KindsWhere(match func(KindInfo) bool) []Kind {
 	var names []Kind
-	for i := range table {
-		if match(table[i]) {
-			names = append(names, table[i].Name)
+	for i := range kindTable {
+		if match(kindTable[i]) {
+			names = append(names, kindTable[i].Name)
 		}
 	}
 	return names
@@ -115,7 +115,7 @@ func NewObject(name Kind) Object {
 	if name == KindSecret {
 		return &Secret{APIVersion: SecretAPIVersion, Kind: name}
 	}
-	kind := InfoOf(name)
+	kind := KindInfoOf(name)
 	if kind.shape == nil {
 		return nil
 	}

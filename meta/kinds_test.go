@@ -69,7 +69,7 @@ func TestEveryKindIsComplete(t *testing.T) {
 	}
 	docs := read(t, root+"/docs/resources.md")
 	for _, name := range declared {
-		kind := meta.InfoOf(name)
+		kind := meta.KindInfoOf(name)
 		if name == meta.KindSecret {
 			continue
 		}

@@ -21,8 +21,8 @@ type Parts struct {
 
 // PartsOf returns the parts of an object. All of them are nil for a Secret.
 func PartsOf(object Object) Parts {
-	for i := range table {
-		if parts, ok := table[i].shape.parts(object); ok {
+	for i := range kindTable {
+		if parts, ok := kindTable[i].shape.parts(object); ok {
 			return parts
 		}
 	}

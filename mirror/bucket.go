@@ -36,7 +36,7 @@ func (b Bucket) release(id meta.UUID, used bool, volumeFree time.Time) error {
 	}
 	if b.Committed == nil {
 		if purged { // only a volume that has been backed up has such notes
-			return fmt.Errorf("%w: a target of kaas backup may have records with it", errTaken)
+			return fmt.Errorf("%w: a target of kaas backup may have records with it", errTopicIDTaken)
 		}
 		return nil
 	}

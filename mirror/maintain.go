@@ -16,7 +16,7 @@ const maintainInterval = time.Second
 
 // maintain does the work that takes syncs and no source. It sleeps while no partition is read-only.
 func (c *Copier) maintain(ctx context.Context) {
-	var rest clock.Rest
+	var rest clock.PassDelay
 	var interval time.Duration
 	for await(ctx, c.wakeLocal, interval) && clock.Sleep(ctx, rest.Left()) {
 		partitions := c.refresh()

@@ -168,8 +168,8 @@ func TestConsolePagesAcrossCompactedOffsets(t *testing.T) {
 
 func TestConsoleDecodesMessages(t *testing.T) {
 	t.Parallel()
-	registry := httptest.NewServer(memregistry.Handler("kaas:secret",
-		memregistry.Schema{Subject: "orders-value", Text: `{"type":"record","name":"Order","fields":[{"name":"amount","type":"long"}]}`}))
+	registry := httptest.NewServer(memregistry.StaticHandler("kaas:secret",
+		memregistry.StaticSchema{Subject: "orders-value", Text: `{"type":"record","name":"Order","fields":[{"name":"amount","type":"long"}]}`}))
 	defer registry.Close()
 	c := startIn(t, t.TempDir(), append(browsing, "schema.registry.url="+registry.URL, "schema.registry.basic.auth.user.info=kaas:secret")...)
 	c.fill("orders", 0, nil)

@@ -11,7 +11,7 @@ import (
 )
 
 // ReconcilerHooks connect the reconcilers to a broker in the same process.
-type ReconcilerHooks = kube.Hooks
+type ReconcilerHooks = kube.ReconcilerHooks
 
 // Reconcilers stop like the other parts of a server. Set the options before Start.
 type Reconcilers struct {

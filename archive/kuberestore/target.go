@@ -118,7 +118,7 @@ func (t *Target) Check(ctx context.Context, clusterID string) error {
 	} else if running {
 		return fmt.Errorf("broker %d is running on %s; stop all brokers of %s/%s first", b.ID, b.Host, t.Client.Namespace, t.Config.KubernetesCluster())
 	}
-	if expected, err := lease.Expected(ctx, t.Client, t.Config); err != nil {
+	if expected, err := lease.ExpectedCluster(ctx, t.Client, t.Config); err != nil {
 		return err
 	} else if expected.ID != "" && expected.ID != clusterID && !expected.Unused {
 		return fmt.Errorf("the backup is of cluster %s, but cluster %s has run as %s/%s. Restore into another namespace, or give that cluster up with: %s",
@@ -147,7 +147,7 @@ func (t *Target) Apply(ctx context.Context, m backup.Manifests) error {
 
 // withoutUninstalled leaves out the resources of the optional kinds that Kubernetes does not serve.
 func (t *Target) withoutUninstalled(ctx context.Context, store meta.ResourceStore, saved []meta.Object) []meta.Object {
-	for _, kind := range meta.KindsWhere(func(k meta.KindInfo) bool { return k.Need == meta.Optional }) {
+	for _, kind := range meta.KindsWhere(func(k meta.KindInfo) bool { return k.Need == meta.CRDOptional }) {
 		_, _, err := store.List(ctx, kind)
 		if !errors.Is(err, meta.ErrNotInstalled) {
 			continue

@@ -18,7 +18,7 @@ import (
 //     request (KIP-699), one answer each; v6: share keys (KIP-932).
 //   - The internal topic of the key type is created at first need. Kafka answers
 //     COORDINATOR_NOT_AVAILABLE until it is there; here the reply waits for it on
-//     the worker pool, for as long as the broker's package firstuse lets it.
+//     the worker pool, for as long as the broker's autoCreator waits.
 //   - The coordinator's address is on the listener that the client came by.
 //   - Share keys are for brokers, and need ClusterAction.
 //   - Error messages as Kafka 4.4 writes them: up to v3 the error's own, also the

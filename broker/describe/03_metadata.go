@@ -23,7 +23,7 @@ const metadataInlinePartitions = 2_000
 //     by; without advertised.listeners that is the address it connected to.
 //   - v0 to v3 always allow auto-creation, v4 has a flag. With it and
 //     auto.create.topics.enable a missing topic is created on the worker pool and
-//     the reply waits for it (package firstuse), then answers
+//     the reply waits for it (broker/auto_create.go), then answers
 //     UNKNOWN_TOPIC_OR_PARTITION as Kafka does while it creates the topic.
 //   - v8: authorised operations of topics, also of missing ones; v8 to v10: of the cluster.
 //   - v10: topic ids in the reply; v12: lookup by id, unknown → UNKNOWN_TOPIC_ID.

@@ -41,7 +41,7 @@ type inCluster struct {
 
 	// task runs applyAssignment, which rest keeps from taking all of the observer's time.
 	task    *watch.Task
-	rest    clock.Rest
+	rest    clock.PassDelay
 	watcher sync.WaitGroup
 	stopped chan struct{}
 

@@ -8,9 +8,12 @@ import (
 	"kaas/meta"
 )
 
-// FinishDeletions removes, at the start, the data of topics whose deletion a crash
-// cut short. The resources know that; without that word data is never removed.
-func FinishDeletions(store *logstore.Store, history meta.History, objects []meta.Object, logger *slog.Logger) {
+// This file runs once, at the start of a standalone broker, and decides what becomes of partition
+// directories that no topic resource claims.
+
+// finishInterruptedDeletions removes the data of topics whose deletion a crash has interrupted. It
+// removes data only if the resource store has recorded the deletion.
+func finishInterruptedDeletions(store *logstore.Store, history meta.History, objects []meta.Object, logger *slog.Logger) {
 	lives := make(map[meta.UUID]bool, len(objects))
 	for _, object := range objects {
 		if topic, ok := object.(*meta.KafkaTopic); ok {
@@ -30,12 +33,11 @@ func FinishDeletions(store *logstore.Store, history meta.History, objects []meta
 	}
 }
 
-// SetAside runs once, after a list that was read without error: directories
-// whose topic has no resource are renamed and kept. When there is not a single
-// topic resource but there are partitions, the resources are missing rather than
-// the topics deleted, so nothing is touched and unclaimed is how many there are.
-// The partitions for which stays is true are left in place.
-func SetAside(store *logstore.Store, history meta.History, objects []meta.Object, logger *slog.Logger, stays func(*logstore.Partition) bool) (unclaimed int) {
+// setAsideUnclaimed renames and keeps the directories whose topic has no resource, except those for
+// which stays is true. It runs after a list that was read without error. If there are partitions
+// but no topic resources at all, the resources are probably missing. It then changes nothing and
+// returns the number of partitions.
+func setAsideUnclaimed(store *logstore.Store, history meta.History, objects []meta.Object, logger *slog.Logger, stays func(*logstore.Partition) bool) (unclaimed int) {
 	if n := history.Unreadable(); n > 0 {
 		logger.Warn("directories without a topic are not set aside, because resource files that are unreadable or wait for memory may hold their topics", "files", n)
 		return 0

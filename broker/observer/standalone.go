@@ -59,7 +59,7 @@ func (s *standalone) ignores(resource *meta.KafkaTopic) bool {
 }
 
 func (s *standalone) beforeFirstList(objects []meta.Object) {
-	FinishDeletions(s.Store, s.Resources, objects, s.Logger)
+	finishInterruptedDeletions(s.Store, s.Resources, objects, s.Logger)
 	s.resumeTrash()
 }
 

@@ -19,7 +19,7 @@ func (s *standalone) afterFirstList(ctx context.Context, objects []meta.Object) 
 	for _, log := range s.Store.All() {
 		sizes[log] = log.SizeBytes()
 	}
-	SetAside(s.Store, s.Resources, objects, s.Logger, func(log *logstore.Partition) bool {
+	setAsideUnclaimed(s.Store, s.Resources, objects, s.Logger, func(log *logstore.Partition) bool {
 		return inTrash(log) || meta.IsInternalTopicName(log.Topic) && !isServed(log)
 	})
 	s.listSetAside(sizes)

@@ -66,14 +66,14 @@ func (s *Server) handleFetch(request *codec.Request) {
 			"A request that renews locks must set MaxBytes, MinBytes, MaxRecords and MaxWaitMs to 0.")
 		return
 	}
-	if o.epoch == share.OpenEpoch && len(o.acks) > 0 {
+	if o.epoch == share.OpenSessionEpoch && len(o.acks) > 0 {
 		refuse(request, kerr.InvalidRequest, "The first request of a share session cannot acknowledge records.")
 		return
 	}
 	if !o.applySession(&change) {
 		return
 	}
-	if o.renews || o.epoch == share.CloseEpoch {
+	if o.renews || o.epoch == share.CloseSessionEpoch {
 		o.acknowledge(o.closeOrRespond)
 		return
 	}

@@ -39,7 +39,7 @@ func (s *Server) handleAcknowledge(request *codec.Request) {
 	if o == nil {
 		return
 	}
-	if o.epoch == share.OpenEpoch {
+	if o.epoch == share.OpenSessionEpoch {
 		refuse(request, kerr.InvalidShareSessionEpoch, "Only a ShareFetch opens a share session.")
 		return
 	}

@@ -182,7 +182,7 @@ func (o *operation) applySession(change *share.SessionRequest) bool {
 		})
 	case code != nil:
 		refuse(request, code, "")
-	case o.epoch == share.OpenEpoch:
+	case o.epoch == share.OpenSessionEpoch:
 		state := o.conn.ShareState()
 		state.lastGroup.Store(new(o.key.Group))
 		if o.conn.Closed() { // a large request runs off the event loop, and may have missed the close
@@ -269,7 +269,7 @@ func (o *operation) countDown(n int, next func()) func() {
 // closeOrRespond ends a request that fetches nothing. The response to the last request of a session
 // waits for the release of its locks, so that the records are available when the consumer has closed.
 func (o *operation) closeOrRespond() {
-	if o.epoch != share.CloseEpoch {
+	if o.epoch != share.CloseSessionEpoch {
 		o.respond()
 		return
 	}

@@ -70,7 +70,7 @@ func (o *operation) responseItems() []*item {
 		failed := p.code != nil
 		switch {
 		case !failed && !p.examined:
-		case o.epoch == share.OpenEpoch:
+		case o.epoch == share.OpenSessionEpoch:
 			items = append(items, p)
 		case failed || p.Report || len(p.acquired) > 0:
 			items = append(items, p)

@@ -1,7 +1,7 @@
 // Package sharefetch serves the consumers of share groups (KIP-932) on a partition's leader: the
 // requests ShareFetch and ShareAcknowledge. docs/dev/share-groups.md has the design.
 //
-// The rules are in the state machines of internal/share, which do no I/O. This package runs them:
+// The rules are in the state machines of coord/share, which do no I/O. This package runs them:
 //
 //   - A sharePartition is the state of one group in one partition: which records are locked, and by
 //     which member. It is loaded from the share coordinator at its first use, and writes every

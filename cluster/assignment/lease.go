@@ -10,8 +10,8 @@ import (
 	"kaas/meta/config"
 )
 
-// MERGED membership describes a broker's Lease without Kubernetes' types, so that the server and
-// the controller do not link client-go. cluster/lease implements it.
+// The types in this file describe a broker's Lease without Kubernetes' types, so that the server
+// and the controller do not link client-go. Package lease implements them.
 
 // Lease renews this broker's Lease and watches those of the others until Stop.
 type Lease interface {

@@ -1,5 +1,6 @@
 // Package assignment says which broker holds which partition. The state is an append-only log of
-// numbered files on the shared volume, and every change is a compare-and-swap on that log.
+// numbered files on the shared volume, and every change is a compare-and-swap on that log. The
+// package also has the interface to a broker's Lease, and what brokers report through it.
 //
 // docs/dev/cluster.md explains the protocol, and tools/model/fence.pml checks it.
 package assignment

@@ -72,7 +72,7 @@ func (c *Controller) lead(ctx context.Context) {
 
 func (t *term) run(ctx context.Context) {
 	warnings := obs.Limited{Every: time.Minute}
-	var rest clock.Rest
+	var rest clock.PassDelay
 	for force := true; clock.Sleep(ctx, rest.Left()); {
 		leases, state, now := t.Leases.Changed(), t.Log.Current(), time.Now()
 		var timer <-chan time.Time

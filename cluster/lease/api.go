@@ -15,10 +15,8 @@ import (
 	"kaas/obs"
 )
 
-// MERGED brokerapi implements server.Kubernetes with client-go. Only cmd/kaas connects the two, so
-// a broker in a user's test does not link client-go.
-
-// API is one broker's use of the API server. server.Kubernetes describes its methods.
+// API implements server.Kubernetes, which describes its methods, with client-go. Only cmd/kaas
+// connects the two, so a broker in a user's test does not link client-go.
 type API struct {
 	Client *client.Client
 	Config *config.Broker
@@ -45,13 +43,13 @@ func (a API) UserKeys(file string) auth.DerivedKeys {
 }
 
 func (a API) ExpectedCluster(ctx context.Context) (lineage.Cluster, error) {
-	return Expected(ctx, a.Client, a.Config)
+	return ExpectedCluster(ctx, a.Client, a.Config)
 }
 
 func (a API) ForgetCommand() string { return ForgetCommand(a.Client, a.Config) }
 
 func (a API) AwaitNodeID(ctx context.Context, log assignment.Log, waiting func(string)) error {
-	return AwaitNodeID(ctx, a.Client, a.Config, log, waiting)
+	return awaitNodeID(ctx, a.Client, a.Config, log, waiting)
 }
 
 func (a API) StartLease(o assignment.LeaseOptions) assignment.Lease {

@@ -52,9 +52,9 @@ func hasEnded(process string) bool {
 	return err == nil && mark.Close() == nil
 }
 
-// AwaitNodeID returns when no other process runs with this broker's node.id, and calls waiting with the reason
+// awaitNodeID returns when no other process runs with this broker's node.id, and calls waiting with the reason
 // until then. It does not wait for the API server unless it has seen such a process.
-func AwaitNodeID(ctx context.Context, client *client.Client, cfg *config.Broker, log assignment.Log, waiting func(reason string)) error {
+func awaitNodeID(ctx context.Context, client *client.Client, cfg *config.Broker, log assignment.Log, waiting func(reason string)) error {
 	_, heartbeat := timing(cfg)
 	var last Record
 	var expires time.Time

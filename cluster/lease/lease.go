@@ -279,8 +279,8 @@ func (l *Lease) apply(ctx context.Context, lease *unstructured.Unstructured, ann
 }
 
 // leaseAPI leaves an error to the renewals and the watch, which log it.
-func leaseAPI(cl *client.Client) func() (*rest.RESTClient, error) {
-	return sync.OnceValues(func() (*rest.RESTClient, error) { return client.NewLeaseAPI(cl) })
+func leaseAPI(connection *client.Client) func() (*rest.RESTClient, error) {
+	return sync.OnceValues(func() (*rest.RESTClient, error) { return client.NewLeaseAPI(connection) })
 }
 
 func (l *Lease) onLeases(request *rest.Request) *rest.Request {

@@ -46,8 +46,8 @@ func newestRecord(ctx context.Context, client *client.Client, cfg *config.Broker
 	return records[0], nil
 }
 
-// Expected returns what the Leases remember of the cluster in which a broker has last run.
-func Expected(ctx context.Context, client *client.Client, cfg *config.Broker) (lineage.Cluster, error) {
+// ExpectedCluster returns what the Leases remember of the cluster in which a broker has last run.
+func ExpectedCluster(ctx context.Context, client *client.Client, cfg *config.Broker) (lineage.Cluster, error) {
 	records, err := listRecords(ctx, client, cfg, func(b Broker) bool { return b.ClusterID != "" })
 	if len(records) == 0 {
 		return lineage.Cluster{}, err
@@ -83,7 +83,7 @@ func ForgetCommand(client *client.Client, cfg *config.Broker) string {
 
 // verifyVolumes makes up for the check that a start without the API server has left out.
 func (l *Lease) verifyVolumes(ctx context.Context) error {
-	expected, err := Expected(ctx, l.client, l.options.Config)
+	expected, err := ExpectedCluster(ctx, l.client, l.options.Config)
 	if err != nil {
 		return err
 	}

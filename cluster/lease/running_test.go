@@ -58,7 +58,7 @@ func TestStartSeesARunningBrokerAfterAClockStep(t *testing.T) {
 			}
 			for _, asked := range []*fakeServer{server, dead} {
 				stepClock()
-				cluster, err := Expected(t.Context(), options(t, asked).Client, o.Config)
+				cluster, err := ExpectedCluster(t.Context(), options(t, asked).Client, o.Config)
 				if err != nil || cluster.Unused != (asked == dead) {
 					t.Errorf("step of %v, killed %t: %+v, %v", step, asked == dead, cluster, err)
 				}
@@ -66,7 +66,7 @@ func TestStartSeesARunningBrokerAfterAClockStep(t *testing.T) {
 			stepClock()
 			began := time.Now()
 			time.AfterFunc(time.Minute, lease.Stop)
-			testutil.Must(t, AwaitNodeID(t.Context(), o.Client, o.Config, runningNode(t), func(string) {}))
+			testutil.Must(t, awaitNodeID(t.Context(), o.Client, o.Config, runningNode(t), func(string) {}))
 			if took := time.Since(began); took < time.Minute {
 				t.Errorf("step of %v: the node.id was taken after %v", step, took)
 			}

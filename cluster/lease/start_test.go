@@ -38,7 +38,7 @@ func TestSecondProcessWaitsWhileTheLeaseIsLive(t *testing.T) {
 		time.AfterFunc(20*time.Second, func() { server.with(func() { server.down = false }) })
 		time.AfterFunc(time.Minute, first.Stop)
 		began, reason := time.Now(), ""
-		testutil.Must(t, AwaitNodeID(t.Context(), o.Client, o.Config, runningNode(t), func(r string) { reason = r }))
+		testutil.Must(t, awaitNodeID(t.Context(), o.Client, o.Config, runningNode(t), func(r string) { reason = r }))
 		if took := time.Since(began); took < time.Minute || took > time.Minute+first.heartbeat || !strings.Contains(reason, "duplicate node.id 7") {
 			t.Errorf("waited %v: %s", took, reason)
 		}
@@ -70,7 +70,7 @@ func TestRestartAfterACrash(t *testing.T) {
 			time.Sleep(c.age)
 			server.with(func() { server.down = c.down })
 			began := time.Now()
-			testutil.Must(t, AwaitNodeID(t.Context(), o.Client, o.Config, runningNode(t), func(reason string) { t.Errorf("%s: %s", name, reason) }))
+			testutil.Must(t, awaitNodeID(t.Context(), o.Client, o.Config, runningNode(t), func(reason string) { t.Errorf("%s: %s", name, reason) }))
 			if took := time.Since(began); took != c.wait {
 				t.Errorf("%s: waited %v, want %v", name, took, c.wait)
 			}
@@ -98,7 +98,7 @@ func TestUnverifiedBrokerKeepsTheExpectedClusterID(t *testing.T) {
 		server.with(func() { server.down = false })
 		time.Sleep(time.Minute)
 		lease.Stop()
-		if c, err := Expected(t.Context(), o.Client, o.Config); c.ID != "id" || err != nil || !errors.Is(context.Cause(ended), lineage.ErrWrongVolume) {
+		if c, err := ExpectedCluster(t.Context(), o.Client, o.Config); c.ID != "id" || err != nil || !errors.Is(context.Cause(ended), lineage.ErrWrongVolume) {
 			t.Errorf("%q is expected (%v), and the broker has ended with %v", c.ID, err, context.Cause(ended))
 		}
 	})

@@ -154,7 +154,7 @@ const (
 
 // run calls pass after each change of the log, after each wake, and when pass has asked for it.
 func (m *Manager) run(ctx context.Context, wake <-chan struct{}, pass func(context.Context, *assignment.State) urgency) {
-	var rest clock.Rest
+	var rest clock.PassDelay
 	backoff := clock.Backoff{First: removalRetryMin, Max: limits.TrashPoll}
 	for clock.Sleep(ctx, rest.Left()) {
 		state := m.log.Current()

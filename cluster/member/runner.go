@@ -36,7 +36,7 @@ type runner struct {
 
 	// outdated says that something has happened since the last scan.
 	outdated    bool
-	rest        clock.Rest
+	rest        clock.PassDelay
 	nextScan    time.Time // zero: none is planned
 	recordBegan time.Time
 	nextRecord  time.Time

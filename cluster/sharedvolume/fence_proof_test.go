@@ -158,7 +158,7 @@ func TestFrozenBrokerIsProvedWhenItAnswers(t *testing.T) {
 	testutil.Must(t, joiner.join(t))
 	select {
 	case err := <-joiner.failed:
-		wantError(t, err, ErrStaleFence.Error())
+		wantError(t, err, errStaleFence.Error())
 	case <-time.After(time.Minute):
 		t.Error("the proof was not repeated")
 	}

@@ -1,5 +1,6 @@
 // Package sharedvolume is the layout of cluster mode's volumes: the pool, the directories of
-// incarnations, their fences, and the migration from and to plain log directories.
+// incarnations, their fences, and the migration from and to plain log directories. It also has the
+// proof that fences work on a volume (proof.go).
 //
 // docs/dev/formats/cluster.md describes the files and what a crash leaves of each operation.
 package sharedvolume

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 )
 
-// MERGED fenceproof tests what the fence rests on: a block that one mount has overwritten is seen
-// by the very next check on another. Brokers run it when they join, and so does kaas doctor volume.
+// The fence proof tests what fencing relies on: a block that one mount has overwritten is seen by
+// the very next check on another. Brokers run it when they join, and so does kaas doctor volume.
 //
 // The proof uses a probe file that is created, read and overwritten as a fence is.
 // docs/dev/cluster.md says what follows from each result.
@@ -20,8 +20,8 @@ const rounds = 8
 // probePrefix makes the clean-up of an incarnation remove the probes that a crash has left.
 const probePrefix = "fence.probe-"
 
-// ErrStaleFence says that the volume has failed the proof. Any other error leaves the question open.
-var ErrStaleFence = errors.New("the fence does not work on this volume")
+// errStaleFence says that the volume has failed the proof. Any other error leaves the question open.
+var errStaleFence = errors.New("the fence does not work on this volume")
 
 // ProofAction is what a Step asks for. The values are part of the protocol between brokers.
 type ProofAction string
@@ -80,7 +80,7 @@ func proveDirection(ctx context.Context, dir string, reader, writer ProofSide) e
 		err = fmt.Errorf("%w: %s read old data after %s had overwritten and synced a file, even "+
 			"with O_DIRECT and a new descriptor, so a deposed leader could acknowledge records that "+
 			"are then lost; turn off the read caches of the mounts (on GlusterFS, "+
-			"performance.quick-read), or run one broker", ErrStaleFence, reader.Name, writer.Name)
+			"performance.quick-read), or run one broker", errStaleFence, reader.Name, writer.Name)
 	}
 	_, removeErr := reader.Do(ctx, ProofStep{Action: actionRemove, File: file})
 	return errors.Join(err, removeErr)

@@ -55,7 +55,7 @@ func Assigned(state *assignment.State) iter.Seq[Item] {
 
 // Expiry is when the topic is purged with this topic.trash.retention.ms; false means never.
 func (it Item) Expiry(retentionMs int64) (time.Time, bool) {
-	if it.Keep || retentionMs < 0 || retentionMs >= clock.Never {
+	if it.Keep || retentionMs < 0 || retentionMs >= clock.NeverMs {
 		return time.Time{}, false
 	}
 	return it.RemovedAt.Add(clock.FromMillis(retentionMs)), true

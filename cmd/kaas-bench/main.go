@@ -40,7 +40,7 @@ func run(args []string) error {
 		args = append([]string{"bench"}, args...)
 	}
 	root := &cobra.Command{Use: "kaas", SilenceUsage: true, SilenceErrors: true}
-	root.SetFlagErrorFunc(flags.Explain)
+	root.SetFlagErrorFunc(flags.ExplainError)
 	root.AddCommand(bench.Command())
 	root.SetArgs(args)
 	return root.Execute()

@@ -94,15 +94,15 @@ func untilSignal(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 }
 
 func describeBackup(o backup.Options, s backup.Summary) string {
-	content := fmt.Sprintf("backup %d of cluster %s, begun %s", s.Number, s.ClusterID, s.Began.Format(time.RFC3339))
+	description := fmt.Sprintf("backup %d of cluster %s, begun %s", s.Number, s.ClusterID, s.Began.Format(time.RFC3339))
 	if o.Bucket != nil {
-		content = fmt.Sprintf("cut of cluster %s at %s", s.ClusterID, backup.FormatTime(s.Began))
+		description = fmt.Sprintf("cut of cluster %s at %s", s.ClusterID, backup.FormatTime(s.Began))
 	}
-	content += fmt.Sprintf(": %d partitions", s.Partitions)
+	description += fmt.Sprintf(": %d partitions", s.Partitions)
 	if s.Stale > 0 {
-		content += fmt.Sprintf(" (%d stale)", s.Stale)
+		description += fmt.Sprintf(" (%d stale)", s.Stale)
 	}
-	return content + ", " + text.SizeUpToMiB(s.SizeBytes)
+	return description + ", " + text.SizeUpToMiB(s.SizeBytes)
 }
 
 const bucketAccessHelp = `For s3://, credentials come from the AWS SDK's standard sources, and another server's address

@@ -51,7 +51,7 @@ func rootCommand() *cobra.Command {
 		SilenceErrors: true,
 	}
 	addVersionFlag(root)
-	root.SetFlagErrorFunc(flags.Explain)
+	root.SetFlagErrorFunc(flags.ExplainError)
 	root.AddCommand(append(clientCommands(), validateCommand())...)
 	root.AddCommand(append(serverCommands(), crdsCommand(), versionCommand())...)
 	groupCommands(root)

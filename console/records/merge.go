@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// MERGED merge orders the items of several sources by a key, such as the records of partitions by time.
-// Each source keeps its own order, even where its keys fall.
+// A Merger orders the items of several sources by a key, such as the records of partitions by time.
+// Each source keeps its own order, even where its keys decrease.
 
 // Merger returns an item once no source can have an earlier one. The zero value is ready.
 type Merger[T any] struct{ sources sources[T] }

@@ -10,8 +10,8 @@ import (
 	"kaas/registry/serde"
 )
 
-// MERGED record is a record as it is shown and searched: its bytes, and the
-// JSON that a schema or the format of an internal topic makes of them.
+// This file has a record as it is shown and searched: its bytes, and the JSON that a schema or the
+// format of an internal topic makes of them.
 
 // Record shares its bytes with whoever has read it.
 type Record struct {

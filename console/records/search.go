@@ -1,4 +1,6 @@
-// Package records decides which records a query finds.
+// Package records is what the console and the command line share for reading records. It decodes
+// them (record.go), searches them (search.go) and merges partitions by time (merge.go). It also has
+// two helpers for their Kafka clients: RetryCoordinator and FlushAcks.
 package records
 
 import (
@@ -36,8 +38,8 @@ type Matcher struct {
 	key, headerValue wholeText
 }
 
-// Compile checks a query. maxBytes is the largest key or value that a filter parses.
-func Compile(q Query, maxBytes int) (*Matcher, error) {
+// CompileQuery checks a query. maxBytes is the largest key or value that a filter parses.
+func CompileQuery(q Query, maxBytes int) (*Matcher, error) {
 	if n := max(len(q.Text), len(q.Regexp), len(q.Key), len(q.Header), len(q.Filter)); n > limits.SearchExpressionBytes {
 		return nil, fmt.Errorf("a condition has %d bytes, and at most %d are allowed", n, limits.SearchExpressionBytes)
 	}

@@ -26,7 +26,7 @@ func TestQueries(t *testing.T) {
 		{Filter: `value.`}: "column", {Filter: `offset`}: "true or false", {Filter: `topic.matches(topic)`}: "in quotes", {Regexp: "("}: "missing closing",
 		{Filter: strings.Repeat("[0,1,2,3,4,5,6,7,8,9].all(x,", 9) + "true" + strings.Repeat(")", 9)}: "cost limit",
 	} {
-		m, err := Compile(q, 1<<20)
+		m, err := CompileQuery(q, 1<<20)
 		found := false
 		if err == nil {
 			found, err = m.Match(t.Context(), r)
@@ -67,7 +67,7 @@ func TestLongMatchCanBeCanceled(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	m, err := Compile(Query{Regexp: `[a-c]{900}\d`}, 0)
+	m, err := CompileQuery(Query{Regexp: `[a-c]{900}\d`}, 0)
 	testutil.Must(t, err)
 	if _, err := m.Match(ctx, &Record{Value: Field{Raw: []byte(strings.Repeat("a", 16<<20))}}); err == nil {
 		t.Error("the match has run to its end")

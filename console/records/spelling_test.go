@@ -40,7 +40,7 @@ func TestSpellings(t *testing.T) {
 		r := &Record{Key: field, Value: field, Headers: []batch.Header{{Key: []byte("h"), Value: field.Raw}}}
 		for want, queries := range map[bool][]Query{true: c.found, false: c.missed} {
 			for _, q := range queries {
-				m, err := Compile(q, 1<<20)
+				m, err := CompileQuery(q, 1<<20)
 				testutil.Must(t, err)
 				if got, err := m.Match(t.Context(), r); got != want || err != nil {
 					t.Errorf("%+v in %s: %v, %v", q, c.data, got, err)
@@ -54,7 +54,7 @@ func TestSpellings(t *testing.T) {
 func TestFilterMemory(t *testing.T) {
 	for _, element := range []string{"0,", "{},", `{"a":[1]},`} {
 		text := []byte(`{"list":[` + strings.Repeat(element, 1<<20/len(element)) + `7],"id":1}`)
-		m, err := Compile(Query{Filter: "value.id == 1 && value.list[value.list.size() - 1] == 7"}, len(text))
+		m, err := CompileQuery(Query{Filter: "value.id == 1 && value.list[value.list.size() - 1] == 7"}, len(text))
 		testutil.Must(t, err)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -64,7 +64,7 @@ func TestFilterMemory(t *testing.T) {
 			t.Errorf("1 MiB of %s: found %v, %v, with %d bytes", element, found, err, allocated)
 		}
 	}
-	m, err := Compile(Query{Filter: "value == value"}, 1<<20)
+	m, err := CompileQuery(Query{Filter: "value == value"}, 1<<20)
 	testutil.Must(t, err)
 	text := []byte("[" + strings.Repeat("[],", 200_000) + "7]")
 	if _, err := m.Match(t.Context(), &Record{Value: Field{Raw: text}}); !errors.Is(err, errFilterMemory) {

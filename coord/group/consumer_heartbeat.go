@@ -73,7 +73,7 @@ func (m *Machine) checkRegex(known map[string]*regexTopics, req *kmsg.ConsumerGr
 	if *req.SubscribedTopicRegex == m.validRegex {
 		return nil
 	}
-	if _, err := CompileTopicRegex(*req.SubscribedTopicRegex); err != nil {
+	if _, err := compileTopicRegex(*req.SubscribedTopicRegex); err != nil {
 		return refuse(codeInvalidRegularExpression, "the regular expression is refused (the syntax is RE2's): "+err.Error())
 	}
 	m.validRegex = *req.SubscribedTopicRegex

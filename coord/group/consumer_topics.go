@@ -25,7 +25,7 @@ type seenTopics struct {
 	// refused is set while the topics of an expression wait for memory.
 	refused bool
 	// searches that take more than a turn, the one that is under way first.
-	searches []*TopicSearch
+	searches []*topicSearch
 	search   coord.Timer
 }
 

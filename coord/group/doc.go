@@ -1,12 +1,10 @@
-// Package group is Kafka's group coordinator as a state machine on coord: the
-// classic rebalance protocol, the consumer protocol (KIP-848) and committed offsets.
-// It matches Kafka's GroupMetadataManager, ClassicGroup, ConsumerGroup and
-// OffsetMetadataManager.
+// Package group is Kafka's group coordinator as a state machine on coord. It has classic, consumer
+// (KIP-848), share and streams groups, and committed offsets. It matches Kafka's
+// GroupMetadataManager and OffsetMetadataManager.
 //
-// What it is not: it opens no socket and no file and asks no authorizer. Of topics it
-// knows what the image that it is given says, for the plans of consumer groups only.
-// Handlers (package broker) decode, authorise, resolve topics and
-// route to the shard; coord brings the time and carries records to the log.
+// It does no I/O, and knows topics only from the image that it is given. The handlers in
+// broker/coordinators decode, authorize, resolve topics and route to the shard. Package coord
+// supplies the time and writes the records to the log.
 //
 // Each protocol is a type that implements the interface membership.
 //
@@ -15,7 +13,7 @@
 // A [Machine] holds all groups of one shard. What is durable is changed by Replay
 // only: committed offsets, and for each group whether a metadata record exists.
 // The course of a rebalance (who joins, who waits, deadlines) is volatile, as in
-// Kafka: it is made anew from the metadata record when the shard is loaded, and
+// Kafka: it is rebuilt from the metadata record when the shard is loaded, and
 // members that the record does not know join again.
 //
 // A record of the group is written when a leader's assignment arrives, when a

@@ -7,8 +7,8 @@ import (
 	"kaas/meta"
 )
 
-// goOn takes the next step of the group's searches.
-func (m *Machine) goOn(t *coord.Turn, c *consumerGroup) {
+// continueSearch takes the next step of the group's searches.
+func (m *Machine) continueSearch(t *coord.Turn, c *consumerGroup) {
 	if !c.installed() || len(c.seen.searches) == 0 {
 		return
 	}
@@ -38,18 +38,19 @@ func (m *Machine) admitRegex(c *consumerGroup, regex string, topics []string) bo
 	return true
 }
 
-// find searches; false: it takes more than the steps left in this turn, and the answer comes later.
+// find returns the topics that match. If that takes more than the steps left in this turn, it
+// returns false, and the search continues in later turns.
 func (m *Machine) find(t *coord.Turn, c *consumerGroup, regex string, image *meta.Image, allowed TopicFilter, stepsLeft *int) (topics []string, ok bool) {
-	if slices.ContainsFunc(c.seen.searches, func(s *TopicSearch) bool { return s.Regex == regex && s.Image == image }) {
+	if slices.ContainsFunc(c.seen.searches, func(s *topicSearch) bool { return s.Regex == regex && s.Image == image }) {
 		return nil, false
 	}
-	s := NewTopicSearch(regex, image, allowed)
+	s := newTopicSearch(regex, image, allowed)
 	if s.StepWithin(stepsLeft) {
 		return s.Topics, true
 	}
-	c.seen.searches = append(slices.DeleteFunc(c.seen.searches, func(old *TopicSearch) bool { return old.Regex == regex }), s)
+	c.seen.searches = append(slices.DeleteFunc(c.seen.searches, func(old *topicSearch) bool { return old.Regex == regex }), s)
 	if c.seen.search.Fire == nil {
-		c.seen.search.Fire = func(t *coord.Turn) { m.goOn(t, c) }
+		c.seen.search.Fire = func(t *coord.Turn) { m.continueSearch(t, c) }
 	}
 	t.Schedule(&c.seen.search, t.NowMs)
 	return nil, false

@@ -44,7 +44,7 @@ type Machine struct {
 	replayed   State
 }
 
-// NewMachine returns a machine without state. One that only replays needs no Config.
+// NewMachine returns a machine without state. One that only replays needs no MachineConfig.
 func NewMachine(config MachineConfig) *Machine {
 	m := &Machine{config: config, entries: map[Key]*entry{}, memory: config.Memory.Open()}
 	m.timer.Fire = m.prune

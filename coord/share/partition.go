@@ -7,6 +7,21 @@ import (
 	"slices"
 )
 
+// A Partition decides which records of one partition the members of one share group get.
+//
+// It is a state machine without I/O, clocks or goroutines, and is not safe for concurrent use.
+// Its owner reads the log, passes the time, and carries its writes to a Store. Times are
+// milliseconds on any monotonic clock.
+//
+// After each call that changes the partition, the owner
+//
+//   - sends the result of TakeWrite to the store, and reports the outcome to Written;
+//   - copies the records of TakeDeadLetters to the dead-letter topic, and reports that to DeadLettered;
+//   - arranges to call Expire at Deadline;
+//   - wakes waiting fetches if NextOffset has an offset.
+//
+// docs/dev/share-groups.md explains why accepted records never return and all others do.
+
 const (
 	// shareLockOvershoot is how many offsets a share partition tracks beyond its limit on record locks.
 	// Consumers acquire whole batches, and a compacted batch can span two billion offsets, each of which

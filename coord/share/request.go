@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// Op is what a Request asks for. The numbers are part of the protocol between brokers.
+// Op is what a StateRequest asks for. The numbers are part of the protocol between brokers.
 type Op int8
 
 // The first five are the methods of Store.

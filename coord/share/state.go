@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The rules in this file are shared by Machine and Memory. A nil *State is not initialized.
+// The rules in this file are shared by Machine and MemoryStore. A nil *State is not initialized.
 
 // initial is the state that Initialize stores in place of s. It is nil if nothing changes.
 func (s *State) initial(stateEpoch int32, startOffset, nowMs int64) (*State, *kerr.Error) {

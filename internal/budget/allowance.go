@@ -4,9 +4,9 @@ import (
 	"context"
 )
 
-// MERGED allowance divides a share of the memory budget between kinds of work. Each kind waits
-// only for its own, so a cache or a long upload cannot block short work. All of them count in the
-// share's use.
+// Allowances divide a share of the memory budget between kinds of work. Each kind waits only for
+// its own, so a cache or a long upload cannot block short work. All of them count in the share's
+// use.
 
 // Allowance is a part of a share with a queue of its own. A nil Allowance has no limit.
 type Allowance struct {

@@ -2,7 +2,8 @@
 // clients or data is counted in one of them. A share has a guaranteed minimum, and borrows the rest
 // from a common pool. docs/dev/memory.md says what happens when the pool is short.
 //
-// The package only counts. It does no I/O and starts no goroutines, so state machines may use it.
+// Shares only count. They do no I/O and start no goroutines, so state machines may use them.
+// process_linux.go reads the limits of memory and open files under which the process runs.
 package budget
 
 import (

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OpenFiles returns how many files the process may have open, 0: nobody says. The Go
-// runtime has raised the soft limit to the hard one.
+// OpenFiles returns how many files the process may have open, or 0 if that is unknown or unlimited.
+// The Go runtime has raised the soft limit to the hard one.
 func OpenFiles() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil || limit.Cur > math.MaxInt32 {

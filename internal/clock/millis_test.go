@@ -10,8 +10,8 @@ func TestSaturation(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	for ms, want := range map[int64]int64{
-		0: 0, -1: -1, math.MaxInt32: math.MaxInt32, Never: Never,
-		1e13: Never, math.MaxInt64: Never, math.MinInt64: -Never,
+		0: 0, -1: -1, math.MaxInt32: math.MaxInt32, NeverMs: NeverMs,
+		1e13: NeverMs, math.MaxInt64: NeverMs, math.MinInt64: -NeverMs,
 	} {
 		if got := (2 * FromMillis(ms)).Milliseconds(); got != 2*want {
 			t.Errorf("twice %d ms is %d ms", ms, got)

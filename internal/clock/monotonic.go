@@ -2,15 +2,15 @@ package clock
 
 import "time"
 
-// MERGED monotonic turns times into numbers for timeouts. time.Time's Unix methods drop the
-// monotonic reading, so differences of their results jump when the system's clock is set.
+// These functions turn times into numbers for timeouts. time.Time's Unix methods drop the monotonic
+// reading, so differences of their results jump when the system's clock is set.
 //
 // The numbers are Unix times as long as nobody sets the clock. They must not be stored or sent.
 
-var start = time.Now()
+var processStart = time.Now()
 
 // MonotonicNanos replaces t.UnixNano for a time that derives from time.Now.
-func MonotonicNanos(t time.Time) int64 { return start.UnixNano() + int64(t.Sub(start)) }
+func MonotonicNanos(t time.Time) int64 { return processStart.UnixNano() + int64(t.Sub(processStart)) }
 
 // MonotonicMillis replaces t.UnixMilli for a time that derives from time.Now.
 func MonotonicMillis(t time.Time) int64 { return MonotonicNanos(t) / int64(time.Millisecond) }

@@ -1,4 +1,5 @@
-// Package clock spaces the passes of background loops and the attempts after a failure.
+// Package clock has arithmetic on milliseconds, monotonic timestamps, and ways to wait: a backoff
+// after failures, a delay between the passes of a loop, and a throttle for I/O.
 package clock
 
 import (
@@ -7,23 +8,23 @@ import (
 )
 
 const (
-	// After a pass over all topics or partitions, a loop lets changes gather for restPerItem times their
-	// number, which is several times the pass, and for at most maxRest.
-	restPerItem = 10 * time.Microsecond
-	maxRest     = 100 * time.Millisecond
+	// The delay is passDelayPerItem for each topic or partition, which is several times as long as
+	// the pass, and at most maxPassDelay.
+	passDelayPerItem = 10 * time.Microsecond
+	maxPassDelay     = 100 * time.Millisecond
 )
 
-// Rest lets changes gather for a loop whose pass visits every topic or partition. With a pass for
+// PassDelay lets changes gather for a loop whose pass visits every topic or partition. With a pass for
 // each change, creating or taking over n of them would cost n² visits.
-type Rest struct{ until time.Time }
+type PassDelay struct{ until time.Time }
 
-// Begin starts the rest after a pass that visited so many items.
-func (r *Rest) Begin(items int) {
-	r.until = time.Now().Add(min(time.Duration(items)*restPerItem, maxRest))
+// Begin starts the delay after a pass that visited so many items.
+func (r *PassDelay) Begin(items int) {
+	r.until = time.Now().Add(min(time.Duration(items)*passDelayPerItem, maxPassDelay))
 }
 
 // Left is how long the next pass must wait.
-func (r *Rest) Left() time.Duration { return max(time.Until(r.until), 0) }
+func (r *PassDelay) Left() time.Duration { return max(time.Until(r.until), 0) }
 
 // Sleep returns false if ctx ends first.
 func Sleep(ctx context.Context, d time.Duration) bool {

@@ -9,7 +9,7 @@ import (
 
 func TestRestGrowsWithThePassUpToABound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var r Rest
+		var r PassDelay
 		for items, want := range map[int]time.Duration{0: 0, 10: 100 * time.Microsecond, 1000: 10 * time.Millisecond, 1e6: 100 * time.Millisecond} {
 			r.Begin(items)
 			began := time.Now()

@@ -13,17 +13,17 @@ type Throttle struct {
 	// +checklocks:mu
 	bytesPerSecond float64 // 0 or less: no bound
 	// +checklocks:mu
-	free time.Time // until then what was let through is being paid for
+	free time.Time // when the bytes admitted so far are within the rate
 	// +checklocks:mu
 	changed chan struct{} // closed when the rate changes
 }
 
-// NewThrottle makes one; 0 or less means no bound.
+// NewThrottle returns a throttle. A rate of 0 or less means no bound.
 func NewThrottle(bytesPerSecond float64) *Throttle {
 	return &Throttle{bytesPerSecond: bytesPerSecond, changed: make(chan struct{})}
 }
 
-// SetRate changes the bound. Who waits under the old one goes on at once.
+// SetRate changes the bound. Waiting callers continue at once.
 func (t *Throttle) SetRate(bytesPerSecond float64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -58,7 +58,7 @@ func (t *Throttle) Wait(ctx context.Context, bytes int) error {
 	return nil
 }
 
-// take books bytes and says how far ahead of the rate that is.
+// take counts bytes and returns how far ahead of the rate that is.
 func (t *Throttle) take(bytes int) (ahead time.Duration, changed chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -67,7 +67,7 @@ func (t *Throttle) take(bytes int) (ahead time.Duration, changed chan struct{}) 
 	}
 	cost := float64(bytes) / t.bytesPerSecond * float64(time.Second)
 	if cost < 1 {
-		return 0, nil // below the clock: the default is as good as none
+		return 0, nil // less than a nanosecond, as at the default rate
 	}
 	now := time.Now()
 	if t.free.Before(now) {

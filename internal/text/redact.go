@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// MERGED redact hides the credentials in URLs that are shown or logged. It hides the whole login,
-// because a token may stand in the user's place, and the query, which may hold a key or a signature.
+// These functions hide the credentials in URLs that are shown or logged. They hide the whole login,
+// because a token may stand in the user's place, and the query, which may hold a key or a
+// signature.
 
 const hidden = "[hidden]"
 
@@ -46,7 +47,7 @@ func RedactURL(value string) string {
 	return prefix + rest
 }
 
-// RedactSetting is URL for the configuration keys that take URLs, and returns other values unchanged.
+// RedactSetting is RedactURL for the configuration keys that take URLs, and returns other values unchanged.
 func RedactSetting(key, value string) string {
 	if strings.ContainsAny(value, "@?") && urlKey.MatchString(key) {
 		return RedactURL(value)

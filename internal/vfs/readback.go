@@ -11,8 +11,8 @@ import (
 	"kaas/internal/crc32c"
 )
 
-// MERGED readback checks that a disk holds what the page cache shows, and replaces a file of which
-// that is not true.
+// CheckOnDisk checks that a disk holds what the page cache shows, and EnsureOnDisk replaces a file
+// of which that is not true.
 //
 // After a failed write-back, Linux keeps the pages readable and marks them clean. Writing the same
 // bytes again does not always help. On ext4 in Linux 6.12, the blocks stay in unwritten extents
@@ -26,7 +26,7 @@ import (
 // any time and then agrees with the disk. A new file has none of that history.
 
 const (
-	chunkBytes = 1 << 20
+	readbackChunkBytes = 1 << 20
 	// smallestBlockBytes is a lower bound of the file systems' block sizes.
 	smallestBlockBytes = 512
 )
@@ -36,28 +36,28 @@ var ErrDiskDiffers = errors.New("the disk does not return what was written")
 
 var errCached = fmt.Errorf("%w: the volume refuses O_DIRECT and keeps the pages cached", ErrDiskDiffers)
 
-// Expected describes bytes that a file should hold. The zero value expects nothing.
-type Expected struct{ runs []run }
+// ExpectedBytes describes bytes that a file should hold. The zero value expects nothing.
+type ExpectedBytes struct{ runs []expectedRun }
 
-type run struct {
+type expectedRun struct {
 	from, to int64
 	sum      uint32
 }
 
 // ExpectBytes expects b at a position.
-func ExpectBytes(position int64, b []byte) Expected {
-	var e Expected
+func ExpectBytes(position int64, b []byte) ExpectedBytes {
+	var e ExpectedBytes
 	e.Add(position, b)
 	return e
 }
 
 // Add also expects b at a position. It does not keep b.
-func (e *Expected) Add(position int64, b []byte) {
+func (e *ExpectedBytes) Add(position int64, b []byte) {
 	if len(b) == 0 {
 		return
 	}
 	if len(e.runs) == 0 || e.runs[len(e.runs)-1].to != position {
-		e.runs = append(e.runs, run{from: position, to: position})
+		e.runs = append(e.runs, expectedRun{from: position, to: position})
 	}
 	last := &e.runs[len(e.runs)-1]
 	last.to += int64(len(b))
@@ -66,29 +66,29 @@ func (e *Expected) Add(position int64, b []byte) {
 
 // CheckOnDisk reads the expected bytes past the page cache, and returns ErrDiskDiffers if they are not there.
 // It does not replace a sync, since a disk also answers from its volatile cache.
-func CheckOnDisk(fsys FS, name string, want Expected) error {
+func CheckOnDisk(fsys FS, name string, want ExpectedBytes) error {
 	if len(want.runs) == 0 {
 		return nil
 	}
-	err := check(fsys, name, direct, want)
+	err := checkExpected(fsys, name, readDirect, want)
 	if Refused(err) {
-		err = check(fsys, name, afterEviction, want)
+		err = checkExpected(fsys, name, readAfterEviction, want)
 	}
 	return err
 }
 
-// method is how a file is read.
-type method int
+// readMethod is how a file is read.
+type readMethod int
 
 const (
-	direct method = iota
-	afterEviction
-	throughCache
+	readDirect readMethod = iota
+	readAfterEviction
+	readThroughCache
 )
 
-func check(fsys FS, name string, how method, want Expected) error {
+func checkExpected(fsys FS, name string, how readMethod, want ExpectedBytes) error {
 	flag := ReadOnly
-	if how == direct {
+	if how == readDirect {
 		flag |= Direct
 	}
 	f, err := fsys.OpenFile(name, flag)
@@ -96,7 +96,7 @@ func check(fsys FS, name string, how method, want Expected) error {
 		return err
 	}
 	defer func() { _ = f.Close() }() // only read from
-	if how == afterEviction && !evict(f) {
+	if how == readAfterEviction && !evict(f) {
 		return fmt.Errorf("%s: %w", name, errCached)
 	}
 	for _, r := range want.runs {
@@ -107,9 +107,9 @@ func check(fsys FS, name string, how method, want Expected) error {
 	return nil
 }
 
-func (r run) compare(f File) error {
+func (r expectedRun) compare(f File) error {
 	first := r.from - r.from%DirectAlignment
-	buffer := AlignedBytes(int(min(r.to-first, chunkBytes)))
+	buffer := AlignedBytes(int(min(r.to-first, readbackChunkBytes)))
 	buffer = buffer[:cap(buffer)]
 	var sum uint32
 	var chunk []byte

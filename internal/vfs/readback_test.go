@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	content = bytes.Repeat([]byte("0123456"), chunkBytes/3)
+	content = bytes.Repeat([]byte("0123456"), readbackChunkBytes/3)
 	discard = slog.New(slog.DiscardHandler)
 )
 

@@ -2,63 +2,88 @@ package vfs
 
 import (
 	"errors"
-	"fmt"
-	"log/slog"
-	"path/filepath"
-
-	"golang.org/x/sys/unix"
+	"io/fs"
+	"os"
 )
 
-// EnsureOnDisk is Check for a synced file that nobody writes. If the disk differs, it durably replaces
-// the file with a copy of what the page cache shows. Open descriptors and maps keep the old file.
-// A crash may leave name.tmp.
-func EnsureOnDisk(fsys FS, logger *slog.Logger, name string, want Expected) error {
-	difference := CheckOnDisk(fsys, name, want)
-	if !errors.Is(difference, ErrDiskDiffers) {
-		return difference
-	}
-	temporary := name + ".tmp"
-	options := ReplaceOptions{SyncDir: filepath.Dir(name)}
-	err := Replace(fsys, temporary, name, options, func() error {
-		if err := copyFile(fsys, name, temporary); err != nil {
+// A file is replaced by writing a temporary file and renaming it. Readers see the old or the new
+// content. So does a restart after a crash if the temporary file was synced; that file may then be
+// left over.
+
+// Renamer is the part of vfs.FS that a replacement needs.
+type Renamer interface {
+	Rename(from, to string) error
+	Remove(name string) error
+	SyncDir(dir string) error
+}
+
+// ReplaceCleanup says after which failures the temporary file is removed.
+type ReplaceCleanup int
+
+const (
+	// RemoveOnFailure removes it if the write or the rename fails.
+	RemoveOnFailure ReplaceCleanup = iota
+	// RemoveIfIncomplete removes it only if the write fails, because a full disk needs the space.
+	RemoveIfIncomplete
+	// KeepTemporary leaves it for the next replacement to overwrite.
+	KeepTemporary
+)
+
+// ReplaceOptions are the steps in which replacements differ.
+type ReplaceOptions struct {
+	// SyncDir is the directory to sync after the rename. Without it, a crash may undo the rename.
+	SyncDir string
+	Cleanup ReplaceCleanup
+}
+
+// Replace calls write, which must leave temporary complete and closed, and renames that to name.
+// The file's mode and its sync are up to write.
+func Replace(fsys Renamer, temporary, name string, o ReplaceOptions, write func() error) error {
+	if err := write(); err != nil {
+		if o.Cleanup == KeepTemporary {
 			return err
 		}
-		// The old file's pages may have left the cache before they were copied.
-		err := CheckOnDisk(fsys, temporary, want)
-		if errors.Is(err, errCached) {
-			return check(fsys, temporary, throughCache, want) // no write of this file has failed
-		}
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("%w; copying it to a new file failed: %w", difference, err)
+		return errors.Join(err, removeIfExists(fsys, temporary))
 	}
-	logger.Warn("file replaced by a copy after a failed write; check the disk", "reason", difference)
+	if err := fsys.Rename(temporary, name); err != nil {
+		if o.Cleanup != RemoveOnFailure {
+			return err
+		}
+		return errors.Join(err, removeIfExists(fsys, temporary))
+	}
+	if o.SyncDir == "" {
+		return nil
+	}
+	return fsys.SyncDir(o.SyncDir)
+}
+
+func removeIfExists(fsys Renamer, name string) error {
+	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	return nil
 }
 
-func copyFile(fsys FS, from, to string) error {
-	source, err := fsys.OpenFile(from, ReadOnly)
+// ReplaceFile is Replace for an empty file of package os, which it fills, syncs and closes.
+func ReplaceFile(fsys Renamer, temporary *os.File, name string, content []byte, o ReplaceOptions) error {
+	return Replace(fsys, temporary.Name(), name, o, func() error {
+		_, err := temporary.Write(content)
+		return errors.Join(err, temporary.Sync(), temporary.Close())
+	})
+}
+
+// OSRenamer is the operating system's file system, for callers that do not use vfs.
+var OSRenamer Renamer = osRenamer{}
+
+type osRenamer struct{}
+
+func (osRenamer) Rename(from, to string) error { return os.Rename(from, to) }
+func (osRenamer) Remove(name string) error     { return os.Remove(name) }
+
+func (osRenamer) SyncDir(name string) error {
+	dir, err := os.Open(name)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = source.Close() }() // only read from
-	var st unix.Stat_t
-	if err := unix.Fstat(source.FD(), &st); err != nil {
-		return err
-	}
-	// Each attempt would otherwise fill the volume, and fail the appends of other partitions.
-	_, usable, err := fsys.Usage(filepath.Dir(to))
-	if err == nil && usable < st.Size {
-		return fmt.Errorf("%w: make room for %d bytes", unix.ENOSPC, st.Size)
-	}
-	target, err := fsys.OpenFile(to, Create|Truncate)
-	if err != nil {
-		return err
-	}
-	_ = unix.Fchmod(target.FD(), st.Mode&0o777) // some volumes have fixed modes
-	if err := target.Close(); err != nil {
-		return err
-	}
-	return CopyRange(fsys, to, source, 0, st.Size, func(int) error { return nil })
+	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -11,7 +11,7 @@ import (
 // sizes and contents of files that are opened ReadOnly, come from the server. Reads need no
 // alignment. The size of an open file is the one that it had when it was opened.
 //
-// It cannot make the client forget that a name was absent; package uncached does that.
+// It cannot make the client forget that a name was absent; Volume does that.
 func Uncached(fsys FS) FS { return uncachedFS{fsys} }
 
 type uncachedFS struct{ FS }

@@ -21,7 +21,7 @@ type notInstalledError struct{ error }
 func (e notInstalledError) Unwrap() []error { return []error{e.error, meta.ErrNotInstalled} }
 
 func markNotInstalled(kind meta.Kind, err error) error {
-	if meta.InfoOf(kind).Need == meta.Optional {
+	if meta.KindInfoOf(kind).Need == meta.CRDOptional {
 		return notInstalledError{err}
 	}
 	return err

@@ -24,7 +24,7 @@ func plural(kind meta.Kind) string {
 	if kind == meta.KindSecret {
 		return "secrets"
 	}
-	return meta.InfoOf(kind).Plural
+	return meta.KindInfoOf(kind).Plural
 }
 
 // Resource returns the API resource of a kind.
@@ -78,7 +78,7 @@ type scope struct {
 
 // namespacesOf returns the namespaces to watch.
 func (s scope) namespacesOf(kind meta.Kind) []string {
-	if meta.InfoOf(kind).Scope != meta.WatchedNamespaces {
+	if meta.KindInfoOf(kind).Scope != meta.WatchedNamespaces {
 		return []string{s.namespace}
 	}
 	if slices.Contains(s.others, "*") {

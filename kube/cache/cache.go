@@ -208,7 +208,7 @@ func (c *Cache) load() error {
 
 func (c *Cache) newLoop(kind meta.Kind) *watch.Loop {
 	var retry, sweep *watch.Task
-	var rest clock.Rest
+	var rest clock.PassDelay
 	loop := watch.New(watch.Options{
 		Store: listObserver{c.options.Upstream, c}, Kinds: []meta.Kind{kind},
 		Logger:   obs.Discard(), // listObserver logs

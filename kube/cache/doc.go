@@ -13,7 +13,8 @@
 //     cache asks the operator for the id with the annotation meta.TopicIDAnnotation.
 //   - The recovery of a resource keeps the retention that was in force (retention.go).
 //
-// docs/dev/formats/kubernetes.md describes the file.
+// docs/dev/formats/kubernetes.md describes the file. ConfigSecret keeps the passwords of the
+// dynamic configuration, which are in a Secret of their own.
 //
 // # Goroutines and locks
 //

@@ -83,7 +83,7 @@ func (r *record) text() *json.RawMessage {
 	switch {
 	case r.Kind == meta.KindQuota:
 		return &r.Quota
-	case meta.InfoOf(r.Kind).Need == meta.Optional:
+	case meta.KindInfoOf(r.Kind).Need == meta.CRDOptional:
 		return &r.Optional
 	}
 	return &r.Object
@@ -205,7 +205,7 @@ func (f *cacheFile) replay(payload []byte) error {
 }
 
 func decode(kind meta.Kind, text []byte) (meta.Object, error) {
-	if meta.InfoOf(kind).Name == "" {
+	if meta.KindInfoOf(kind).Name == "" {
 		return nil, errors.New("unknown kind")
 	}
 	object := meta.NewObject(kind)

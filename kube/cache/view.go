@@ -59,7 +59,7 @@ func (v *view) sorted() []meta.Object {
 // List implements meta.ResourceStore. Of topics it returns those that are to be served, one for each
 // Kafka name.
 func (c *Cache) List(ctx context.Context, kind meta.Kind) ([]meta.Object, string, error) {
-	if meta.InfoOf(kind).Name == "" {
+	if meta.KindInfoOf(kind).Name == "" {
 		return c.liveStore.List(ctx, kind)
 	}
 	c.mu.Lock()
@@ -74,7 +74,7 @@ func (c *Cache) List(ctx context.Context, kind meta.Kind) ([]meta.Object, string
 
 // Watch implements meta.ResourceStore.
 func (c *Cache) Watch(ctx context.Context, kind meta.Kind, revision string) (<-chan meta.Event, error) {
-	if meta.InfoOf(kind).Name == "" {
+	if meta.KindInfoOf(kind).Name == "" {
 		return c.liveStore.Watch(ctx, kind, revision)
 	}
 	var initial []meta.Event

@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/util/retry"
 )
 
-// MERGED election holds a Kubernetes Lease for one leader: the operator or the controller.
+// A Candidate holds a Kubernetes Lease for one leader: the operator or the controller.
 //
 // client-go's leader election is not used for two reasons. It links every API group, which doubles
 // the binary. And it cannot tell a leader when to stop writing: it counts only from the response to

@@ -100,7 +100,7 @@ func Plural(kind meta.Kind) string {
 	if kind == KindCluster {
 		return "kafkaclusters"
 	}
-	return meta.InfoOf(kind).Plural
+	return meta.KindInfoOf(kind).Plural
 }
 
 func goType(kind meta.Kind) reflect.Type {

@@ -2,8 +2,8 @@
 // may name only what lies below that namespace's prefixes.
 //
 // The rule reads nothing but the configuration and one resource. It trusts no status, so the operator
-// and each broker come to the same result without waiting for each other. kubestore applies it to
-// all that comes from the API server, and resourcecache to what it has saved under earlier prefixes.
+// and each broker come to the same result without waiting for each other. apistore applies it to
+// all that comes from the API server, and cache to what it has saved under earlier prefixes.
 package prefixes
 
 import (

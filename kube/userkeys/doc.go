@@ -7,5 +7,5 @@
 // gets none of them. A user that is restored from a backup adopts its restored Secret.
 //
 // Keys in spec.authentication.scram, which AlterUserScramCredentials writes, win over derived keys
-// until the password Secret is edited. Package keyrecord has that rule.
+// until the password Secret is edited. auth.KeyRecord has that rule.
 package userkeys

@@ -43,5 +43,5 @@ func recordsOf(s *secret) (auth.KeyRecords, error) {
 	if s.Type != keySecretType {
 		return nil, errors.New("its type is not " + keySecretType)
 	}
-	return auth.DecodeKeyRecord(s.Data[keySecretKey])
+	return auth.DecodeKeyRecords(s.Data[keySecretKey])
 }

@@ -113,7 +113,7 @@ func (r *Reader) loadFile() error {
 	if err != nil {
 		return err
 	}
-	saved, err := auth.DecodeKeyRecord(text)
+	saved, err := auth.DecodeKeyRecords(text)
 	for uid, keys := range saved {
 		r.shards[shardOf(uid)].Load().records[uid] = keys
 	}

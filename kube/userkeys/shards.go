@@ -62,7 +62,7 @@ func (k *Keeper) load(ctx context.Context, s *shard) error {
 	s.unusable, s.incomplete = nil, false
 	if stored != nil {
 		found, err := recordsOf(stored)
-		if s.incomplete = errors.Is(err, auth.ErrDamagedKeyRecord); s.incomplete {
+		if s.incomplete = errors.Is(err, auth.ErrDamagedKeyRecords); s.incomplete {
 			k.logger.Warn("a Secret of SCRAM keys is damaged; writing it again", "secret", s.name.name)
 		} else {
 			s.unusable = err

@@ -14,7 +14,7 @@ func (e *End) FlushDue(records, flushMessages, flushMs int64, upMs func() int64)
 	if e.unflushed >= flushMessages {
 		return 0, FlushNow
 	}
-	if flushMs >= clock.Never || e.flushDueMs != 0 {
+	if flushMs >= clock.NeverMs || e.flushDueMs != 0 {
 		return 0, FlushUnchanged
 	}
 	e.flushDueMs = upMs() + flushMs

@@ -309,7 +309,7 @@ func (r *Round) filter(v batch.View, lastOfGroup bool) (same bool, err error) {
 	r.Stats.RecordsKept += int64(kept)
 	newHorizon := int64(-1)
 	// A horizon is for good, so "never" sets none: delete.retention.ms may be lowered later.
-	if !hasHorizon && (tombstones && !v.IsControl() || useless) && r.DeleteRetentionMs < clock.Never {
+	if !hasHorizon && (tombstones && !v.IsControl() || useless) && r.DeleteRetentionMs < clock.NeverMs {
 		newHorizon = r.NowMs + r.DeleteRetentionMs
 	}
 	if kept == v.RecordCount() && newHorizon < 0 {

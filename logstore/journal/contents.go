@@ -191,7 +191,7 @@ func (c *Contents) Has(topic string, partition int32) bool {
 // If the volume has no space for the log's last batches, the error carries them for the recovery.
 func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64, file func(baseOffset int64) string) (bytes int64, err error) {
 	var f vfs.File
-	var expected vfs.Expected
+	var expected vfs.ExpectedBytes
 	logger := cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	base, size := int64(-1), int64(0)
 	done := func() error {
@@ -216,7 +216,7 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 				return bytes, err
 			}
 			base = e.BaseOffset
-			expected = vfs.Expected{}
+			expected = vfs.ExpectedBytes{}
 			if f, err = c.fs.OpenFile(file(base), 0); errors.Is(err, fs.ErrNotExist) {
 				f = nil
 				continue
@@ -253,7 +253,7 @@ func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64
 }
 
 // copy writes an entry to its place, and adds it to want. False: it does not belong there.
-func (c *Contents) copy(f vfs.File, name string, size int64, e *stored, want *vfs.Expected) (written bool, err error) {
+func (c *Contents) copy(f vfs.File, name string, size int64, e *stored, want *vfs.ExpectedBytes) (written bool, err error) {
 	b := make([]byte, e.n)
 	if _, err := c.files[e.half].ReadAt(b, e.at); err != nil {
 		return false, err

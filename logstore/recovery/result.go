@@ -81,11 +81,11 @@ type Segment struct {
 
 	dir        string
 	hasTxnCopy bool
-	scanned    bool            // the scan has set EndOffset
-	zerosCut   bool            // zeros after its end were cut
-	file       vfs.File        // nil while it is closed
-	fileIndex  *index.Writable // the content of the index files, once they were read
-	expected   *vfs.Expected   // the batches to read back; nil: the scan has not read it
+	scanned    bool               // the scan has set EndOffset
+	zerosCut   bool               // zeros after its end were cut
+	file       vfs.File           // nil while it is closed
+	fileIndex  *index.Writable    // the content of the index files, once they were read
+	expected   *vfs.ExpectedBytes // the batches to read back; nil: the scan has not read it
 }
 
 func (g *Segment) path(suffix string) string { return layout.SegmentFile(g.dir, g.BaseOffset, suffix) }

@@ -187,7 +187,7 @@ func (s *scanner) scanFrom(g *Segment, next, at int64, b *index.Builder) (end in
 	sc := logfile.Scanner{File: f, At: at, Size: g.SizeBytes, HeadersOnly: point > g.BaseOffset}
 	defer sc.Close()
 	end = max(next, g.BaseOffset)
-	g.expected = new(vfs.Expected)
+	g.expected = new(vfs.ExpectedBytes)
 	for {
 		v, at, err := sc.Next()
 		if err != nil && !errors.Is(err, logfile.ErrTorn) {

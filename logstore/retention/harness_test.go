@@ -28,7 +28,7 @@ func start(t *testing.T, change ...func(*logstore.Options)) *harness {
 		Logger:          slog.New(slog.DiscardHandler),
 		JournalBytes:    -1,
 		ProbeIntervalMs: -1,
-		InitialDelayMs:  clock.Never,
+		InitialDelayMs:  clock.NeverMs,
 	}}
 	h.mount(vfs.NewRecording())
 	for _, c := range change {

@@ -7,7 +7,7 @@ const bitnamiStartScript = "/opt/bitnami/scripts/kafka/run.sh"
 
 // BitnamiWarnings names the mounted files that Bitnami's image would use and the production image
 // does not. namesJAASFile says that KAFKA_OPTS selects a JAAS file.
-func (r ContainerRoot) BitnamiWarnings(namesJAASFile bool) (warnings []string) {
+func (r containerRoot) BitnamiWarnings(namesJAASFile bool) (warnings []string) {
 	if exists(string(r) + bitnamiStartScript) {
 		return nil
 	}

@@ -24,7 +24,7 @@ func TestUnusedFilesOfBitnamiAreNamed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		warnings := ContainerRoot(root).BitnamiWarnings(c.namesJAASFile)
+		warnings := containerRoot(root).BitnamiWarnings(c.namesJAASFile)
 		if len(warnings) != len(c.want) {
 			t.Fatalf("%+v: %q", c, warnings)
 		}

@@ -11,19 +11,19 @@ import (
 	"syscall"
 )
 
-// MERGED container finds the volumes and the configuration file that were mounted into a broker's
-// container, also at the places of other Kafka images, and says when data is on no volume.
+// This file finds the volumes and the configuration file that were mounted into a broker's
+// container, also at the places of other Kafka images, and warns when data is on no volume.
 
-// ImageVariable is set by the image. It selects the image's defaults, which must lose against a
+// imageVariable is set by the image. It selects the image's defaults, which must lose against a
 // mounted file. A KAFKA_ variable would win.
-const ImageVariable = "KAAS_IMAGE"
+const imageVariable = "KAAS_IMAGE"
 
-// ownDir is the volume that the image declares.
-const ownDir = "/data"
+// imageDataDir is the volume that the image declares.
+const imageDataDir = "/data"
 
-// otherDirs are the default log directories of other images. The Dockerfile and tools/dist create
+// otherImageDirs are the default log directories of other images. The Dockerfile and tools/dist create
 // them, because a new named volume gets the owner of the directory that it covers.
-var otherDirs = []string{
+var otherImageDirs = []string{
 	"/var/lib/kafka/data",      // Confluent
 	"/bitnami/kafka/data",      // Bitnami
 	"/tmp/kraft-combined-logs", // Apache, without variables
@@ -31,22 +31,22 @@ var otherDirs = []string{
 	"/kafka/data",              // Debezium; wurstmeister mounts /kafka too
 }
 
-// configFiles are where the images of Apache and Bitnami take a mounted configuration from.
-var configFiles = []string{
+// otherImageConfigFiles are where the images of Apache and Bitnami take a mounted configuration from.
+var otherImageConfigFiles = []string{
 	"/mnt/shared/config/server.properties",
 	"/bitnami/kafka/config/server.properties",
 	"/opt/bitnami/kafka/config/server.properties",
 }
 
-// ContainerRoot is the directory that stands for "/". It is empty except in tests.
-type ContainerRoot string
+// containerRoot is the directory that stands for "/". It is empty except in tests.
+type containerRoot string
 
-// IsImage says whether env, as os.Environ returns it, is that of the kaas image.
-func IsImage(env []string) bool { return slices.Contains(env, ImageVariable+"=true") }
+// isImage says whether env, as os.Environ returns it, is that of the kaas image.
+func isImage(env []string) bool { return slices.Contains(env, imageVariable+"=true") }
 
-// IsMainProcess says whether this process is what a container of any image was started for,
+// isMainProcess says whether this process is what a container of any image was started for,
 // directly or through a shell or an init program.
-func IsMainProcess() bool {
+func isMainProcess() bool {
 	return os.Getppid() <= 1 && (os.Getenv("KUBERNETES_SERVICE_HOST") != "" || exists("/.dockerenv") || exists("/run/.containerenv"))
 }
 
@@ -56,13 +56,13 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
 }
 
-func (r ContainerRoot) hasData(dir string) bool {
+func (r containerRoot) hasData(dir string) bool {
 	return exists(filepath.Join(string(r), dir, "meta.properties"))
 }
 
 // ConfigFile returns the file that was mounted for another image, or "".
-func (r ContainerRoot) ConfigFile() string {
-	for _, file := range configFiles {
+func (r containerRoot) ConfigFile() string {
+	for _, file := range otherImageConfigFiles {
 		if exists(string(r) + file) {
 			return string(r) + file
 		}
@@ -72,21 +72,21 @@ func (r ContainerRoot) ConfigFile() string {
 
 // DefaultDir returns the log directory of a configuration that names none: the one that has data,
 // else the one on a mounted volume, else /data.
-func (r ContainerRoot) DefaultDir() (string, error) {
-	if r.hasData(ownDir) {
-		return ownDir, nil
+func (r containerRoot) DefaultDir() (string, error) {
+	if r.hasData(imageDataDir) {
+		return imageDataDir, nil
 	}
-	withData := slices.DeleteFunc(slices.Clone(otherDirs), func(dir string) bool { return !r.hasData(dir) })
+	withData := slices.DeleteFunc(slices.Clone(otherImageDirs), func(dir string) bool { return !r.hasData(dir) })
 	if len(withData) > 1 {
 		return "", fmt.Errorf("there is a broker's data in %s; choose with log.dirs (KAFKA_LOG_DIRS)", strings.Join(withData, " and in "))
 	}
-	return slices.Concat(withData, r.mountedDirs(), []string{ownDir})[0], nil
+	return slices.Concat(withData, r.mountedDirs(), []string{imageDataDir})[0], nil
 }
 
-// mountedDirs returns those of otherDirs for which a volume was mounted.
-func (r ContainerRoot) mountedDirs() (dirs []string) {
+// mountedDirs returns those of otherImageDirs for which a volume was mounted.
+func (r containerRoot) mountedDirs() (dirs []string) {
 	mounts := r.mounts()
-	for _, dir := range otherDirs {
+	for _, dir := range otherImageDirs {
 		m := mounts.holding(dir)
 		if m.isVolume() && !m.readOnly && !slices.Contains([]string{"/tmp", "/var", "/var/lib"}, m.point) {
 			dirs = append(dirs, dir)
@@ -97,18 +97,18 @@ func (r ContainerRoot) mountedDirs() (dirs []string) {
 
 // CheckImageDirs is for a broker in the image that is about to use dirs. overridden says that they
 // come from a setting which earlier images replaced with /data.
-func (r ContainerRoot) CheckImageDirs(dirs []string, overridden bool) (warnings []string, err error) {
+func (r containerRoot) CheckImageDirs(dirs []string, overridden bool) (warnings []string, err error) {
 	dirs = absolute(dirs)
-	if usesOwn := slices.Contains(dirs, ownDir); !usesOwn && r.hasData(ownDir) {
-		text := fmt.Sprintf("%s holds a broker's data, but the log directory is %s", ownDir, strings.Join(dirs, ","))
+	if usesOwn := slices.Contains(dirs, imageDataDir); !usesOwn && r.hasData(imageDataDir) {
+		text := fmt.Sprintf("%s holds a broker's data, but the log directory is %s", imageDataDir, strings.Join(dirs, ","))
 		if overridden && !slices.ContainsFunc(dirs, r.hasData) {
 			return nil, fmt.Errorf("%s, which is empty. Move the data there, or set KAFKA_LOG_DIRS to the directory that you want", text)
 		}
-		warnings = append(warnings, text+", so that data is not served; set KAFKA_LOG_DIRS="+ownDir+" to serve it")
+		warnings = append(warnings, text+", so that data is not served; set KAFKA_LOG_DIRS="+imageDataDir+" to serve it")
 	} else if usesOwn {
 		for _, dir := range r.mountedDirs() {
 			if !slices.Contains(dirs, dir) {
-				warnings = append(warnings, fmt.Sprintf("the volume at %s is not used, because the log directory is %s; to use it, stop the broker and move the data there", dir, ownDir))
+				warnings = append(warnings, fmt.Sprintf("the volume at %s is not used, because the log directory is %s; to use it, stop the broker and move the data there", dir, imageDataDir))
 			}
 		}
 	}
@@ -121,7 +121,7 @@ func (r ContainerRoot) CheckImageDirs(dirs []string, overridden bool) (warnings 
 }
 
 // checkWritable explains the usual failure of a volume that another image's user owns.
-func (r ContainerRoot) checkWritable(dir string) error {
+func (r containerRoot) checkWritable(dir string) error {
 	existing := dir
 	for existing != "/" && !exists(string(r)+existing) {
 		existing = filepath.Dir(existing)
@@ -134,7 +134,7 @@ func (r ContainerRoot) checkWritable(dir string) error {
 }
 
 // VolumeWarnings names the directories whose data does not outlive the container.
-func (r ContainerRoot) VolumeWarnings(dirs []string) (warnings []string) {
+func (r containerRoot) VolumeWarnings(dirs []string) (warnings []string) {
 	mounts := r.mounts()
 	if mounts == nil {
 		return []string{"cannot tell whether the data is on a volume, because /proc/self/mountinfo cannot be read"}

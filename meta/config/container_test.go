@@ -9,7 +9,7 @@ import (
 
 // newRoot makes a container with the anonymous volume of the image. A mount is POINT, or POINT:HOW
 // where HOW is ro, tmpfs or the source. withData are directories.
-func newRoot(t *testing.T, mounts, withData string) ContainerRoot {
+func newRoot(t *testing.T, mounts, withData string) containerRoot {
 	t.Helper()
 	info := "1 0 0:30 / / rw - overlay overlay rw\n2 1 8:1 /var/lib/docker/volumes/" + strings.Repeat("a1", 32) + "/_data /data rw - ext4 /dev/sda1 rw\n"
 	for mount := range strings.FieldsSeq(mounts) {
@@ -39,7 +39,7 @@ func newRoot(t *testing.T, mounts, withData string) ContainerRoot {
 			t.Fatal(err)
 		}
 	}
-	return ContainerRoot(root)
+	return containerRoot(root)
 }
 
 func TestDefaultDir(t *testing.T) {
@@ -119,7 +119,7 @@ func TestImageHasEveryDirectory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, want := range append([]string{" " + ImageVariable + "=true"}, otherDirs...) {
+		for _, want := range append([]string{" " + imageVariable + "=true"}, otherImageDirs...) {
 			if !strings.Contains(string(text), want[1:]) {
 				t.Errorf("%s lacks %s", file, want)
 			}

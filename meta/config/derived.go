@@ -8,12 +8,12 @@ import (
 
 // FirstRetentionMs is log.initial.task.delay.ms as a time for a timer: at least 1.
 func (b *Broker) FirstRetentionMs() int64 {
-	return min(max(b.LogInitialTaskDelayMs, 1), clock.Never)
+	return min(max(b.LogInitialTaskDelayMs, 1), clock.NeverMs)
 }
 
 // RetentionIntervalMs is log.retention.check.interval.ms as a time for a timer.
 func (b *Broker) RetentionIntervalMs() int64 {
-	return min(b.LogRetentionCheckIntervalMs, clock.Never)
+	return min(b.LogRetentionCheckIntervalMs, clock.NeverMs)
 }
 
 // CheckpointIntervalMs is the time between two checkpoints. One checkpoint writes both of the

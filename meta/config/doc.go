@@ -9,8 +9,9 @@
 // generate docs/reference/configuration.md, so what the program does and what it says
 // about itself cannot drift apart.
 //
-// It is not the place where a setting acts: rooms read typed fields and never
-// look a key up by its name. It does not log; it returns warnings.
+// Other packages read typed fields and do not look keys up by name. The package returns its
+// warnings to the caller, which logs them. In a container it also finds the mounted volumes and
+// configuration file (container.go).
 //
 // Goroutines and locks: none. Tables are immutable after package
 // initialisation; a *Broker is immutable after LoadBroker has returned it.

@@ -12,8 +12,8 @@ const imageOrigin = "the default of the image"
 
 // imageInput is readInput, and in the image adds its defaults, which every setting overrides. Without
 // a file it takes the one that was mounted for another image.
-func imageInput(root ContainerRoot, files, env, overrides []string) (*input, imageState, error) {
-	if !IsImage(env) {
+func imageInput(root containerRoot, files, env, overrides []string) (*input, imageState, error) {
+	if !isImage(env) {
 		in, err := readInput(files, env, overrides)
 		return in, imageState{}, err
 	}
@@ -51,7 +51,7 @@ func imageInput(root ContainerRoot, files, env, overrides []string) (*input, ima
 
 type imageState struct {
 	active bool
-	root   ContainerRoot
+	root   containerRoot
 	// dirsWereOverridden says that earlier images used /data in spite of this configuration.
 	dirsWereOverridden bool
 	namesJAASFile      bool
@@ -60,7 +60,7 @@ type imageState struct {
 // CheckContainer returns what a broker in a container must say about its mounts before it
 // starts. A cluster's volume is not looked at, because it may hang.
 func (b *Broker) CheckContainer(clusterMode bool) (warnings []string, err error) {
-	if b.Dev || b.Ephemeral || !b.image.active && !IsMainProcess() {
+	if b.Dev || b.Ephemeral || !b.image.active && !isMainProcess() {
 		return nil, nil
 	}
 	if b.image.active && !clusterMode {

@@ -36,7 +36,7 @@ func TestImageDefaultsLoseAgainstEverySetting(t *testing.T) {
 		if c.path == own {
 			files = []string{root + own}
 		}
-		b, _, err := loadBelow(ContainerRoot(root), files, append(strings.Fields(c.env), ImageVariable+"=true"), nil)
+		b, _, err := loadBelow(containerRoot(root), files, append(strings.Fields(c.env), imageVariable+"=true"), nil)
 		if err != nil {
 			t.Fatalf("%+v: %v", c, err)
 		}

@@ -9,10 +9,7 @@ import (
 	"time"
 )
 
-// MERGED isoduration reads the durations of ISO 8601 that follow by_duration: in Kafka's
-// configuration.
-
-var pattern = sync.OnceValue(func() *regexp.Regexp {
+var isoDurationPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\+?p(?:(\d+)d)?(?:t((?:\d+h)?(?:\d+m)?(?:\d+(?:[.,]\d{0,9})?s)?))?$`)
 })
 
@@ -20,7 +17,7 @@ var pattern = sync.OnceValue(func() *regexp.Regexp {
 // negative durations and those above 292 years.
 func ParseISODuration(text string) (time.Duration, error) {
 	text = strings.ToLower(text)
-	m := pattern().FindStringSubmatch(text)
+	m := isoDurationPattern().FindStringSubmatch(text)
 	if m == nil || m[1]+m[2] == "" || strings.HasSuffix(text, "t") {
 		return 0, errors.New("not a duration")
 	}

@@ -115,7 +115,7 @@ func (in *input) deriveListeners() error {
 func (in *input) expectsRemoteClients() bool {
 	_, podVariable := lookup(in.env, "KUBERNETES_SERVICE_HOST", "MY_POD_NAME")
 	addressKeys := []string{advertisedKey, "advertised.host.name", "advertised.port", "host.name"}
-	return podVariable != "" || IsImage(in.env) || slices.ContainsFunc(addressKeys, in.has)
+	return podVariable != "" || isImage(in.env) || slices.ContainsFunc(addressKeys, in.has)
 }
 
 // deriveAdvertised sets advertised.listeners, if it is not set, from advertised.host.name and

@@ -33,13 +33,13 @@ func LoadBroker(files, env, overrides []string) (*Broker, []Warning, error) {
 	return loadBelow("", files, env, overrides)
 }
 
-func loadBelow(root ContainerRoot, files, env, overrides []string) (*Broker, []Warning, error) {
+func loadBelow(root containerRoot, files, env, overrides []string) (*Broker, []Warning, error) {
 	return loadWith(nil, root, files, env, overrides)
 }
 
 // loadWith takes the value of a key that is not set from defaults.
 func loadWith(
-	defaults map[string]string, root ContainerRoot, files, env, overrides []string,
+	defaults map[string]string, root containerRoot, files, env, overrides []string,
 ) (*Broker, []Warning, error) {
 	in, image, err := imageInput(root, files, env, overrides)
 	if err != nil {

@@ -16,13 +16,13 @@ func TestListenerIsOnLoopbackUnlessClientsAreElsewhere(t *testing.T) {
 		{"", "advertised.host.name=broker", ":9092"},
 		{"", "host.name=192.0.2.1", "192.0.2.1:9092"},
 		{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:19092", "", ":19092"},
-		{ImageVariable + "=true", "", ":9092"},
-		{ImageVariable + "=true", "port=9093", ":9093"},
+		{imageVariable + "=true", "", ":9092"},
+		{imageVariable + "=true", "port=9093", ":9093"},
 		{"KUBERNETES_SERVICE_HOST=192.0.2.1", "", ":9092"},
 		{"MY_POD_NAME=kaas-0", "", ":9092"},
 	} {
 		for _, defaults := range []map[string]string{nil, ephemeralDefaults} {
-			root := ContainerRoot(t.TempDir())
+			root := containerRoot(t.TempDir())
 			b, _, err := loadWith(defaults, root, nil, strings.Fields(c.env), strings.Fields(c.settings))
 			if err != nil {
 				t.Fatalf("%+v: %v", c, err)

@@ -17,7 +17,7 @@ import (
 
 // scripted is a registry that answers only the given paths with their queries.
 func scripted(t *testing.T, answers map[string]any) *Registry {
-	empty := memregistry.Handler("")
+	empty := memregistry.StaticHandler("")
 	return open(t, serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, ok := answers[strings.ReplaceAll(r.URL.RequestURI(), "%3A", ":")]
 		if !ok {
@@ -94,7 +94,7 @@ func TestSchemaIDsInHeaders(t *testing.T) {
 func TestPlainKeysCauseFewRequests(t *testing.T) {
 	t.Parallel()
 	var requests atomic.Int32
-	registry := memregistry.Handler("", fixture{Subject: "t-value", Text: `"int"`}, fixture{Subject: "named", Text: `"string"`})
+	registry := memregistry.StaticHandler("", fixture{Subject: "t-value", Text: `"int"`}, fixture{Subject: "named", Text: `"string"`})
 	r := open(t, serve(t, http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		requests.Add(1)
 		registry.ServeHTTP(w, request)

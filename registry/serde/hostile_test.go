@@ -185,7 +185,7 @@ func TestHostileInputHasABoundedCost(t *testing.T) {
 		"json": {{"a deep value", []fixture{{Type: "JSON", Text: "{}"}}, strings.Repeat("[", 1<<20), "depth"}}} {
 		for _, c := range cases {
 			t.Run(format+"/"+c.name, func(t *testing.T) {
-				r := open(t, serve(t, memregistry.Handler("", c.schemas...)))
+				r := open(t, serve(t, memregistry.StaticHandler("", c.schemas...)))
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
 				decoded, err := r.Decode(t.Context(), withID(1, c.payload))
@@ -208,7 +208,7 @@ func TestHostileInputHasABoundedCost(t *testing.T) {
 func TestUnknownIDsAreSlowedAndEvictNothing(t *testing.T) {
 	t.Parallel()
 	var known atomic.Int32
-	registry := memregistry.Handler("", fixture{Text: `"int"`}, fixture{Text: `"int"`})
+	registry := memregistry.StaticHandler("", fixture{Text: `"int"`}, fixture{Text: `"int"`})
 	r := open(t, serve(t, http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if request.URL.Path == "/schemas/ids/1" {
 			known.Add(1)
@@ -272,7 +272,7 @@ func TestCacheStaysWithinItsLimit(t *testing.T) {
 		"protobuf": {Type: "PROTOBUF", Text: `syntax = "proto3";` + numbered(10_000, "message M%d{}")},
 	} {
 		const count = 20
-		r := open(t, serve(t, memregistry.Handler("", slices.Repeat([]fixture{schema}, count)...)))
+		r := open(t, serve(t, memregistry.StaticHandler("", slices.Repeat([]fixture{schema}, count)...)))
 		before := heapBytes()
 		for id := range count {
 			_, err := r.schemaAt(t.Context(), address{id: 1 + id})

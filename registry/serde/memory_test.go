@@ -14,7 +14,7 @@ import (
 func TestRegistryKeepsWithinABrokersMemory(t *testing.T) {
 	schemas := slices.Repeat([]fixture{{Text: arrayOf(`"int"`)}}, 100)
 	schemas = append(schemas, fixture{Text: `"int"` + strings.Repeat(" ", 20_000)})
-	url := serve(t, memregistry.Handler("", schemas...))
+	url := serve(t, memregistry.StaticHandler("", schemas...))
 	r, memory := open(t, url), shares.New(16<<20)
 	r.RunInBroker(&memory, nil)
 	for id := range 100 {

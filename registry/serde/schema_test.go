@@ -14,10 +14,10 @@ import (
 	"kaas/internal/testkit/testutil"
 )
 
-type fixture = memregistry.Schema
+type fixture = memregistry.StaticSchema
 
-func refers(name, subject string) []memregistry.Reference {
-	return []memregistry.Reference{{Name: name, Subject: subject, Version: 1}}
+func refers(name, subject string) []memregistry.StaticReference {
+	return []memregistry.StaticReference{{Name: name, Subject: subject, Version: 1}}
 }
 
 // doubling has 2^30 nulls, which take no bytes.
@@ -61,7 +61,7 @@ func serve(t *testing.T, handler http.Handler) string {
 // The bytes are written out from the specifications, so the two directions cannot share a mistake.
 func TestFormatsInBothDirections(t *testing.T) {
 	t.Parallel()
-	r := open(t, serve(t, memregistry.Handler("", fixtures...)))
+	r := open(t, serve(t, memregistry.StaticHandler("", fixtures...)))
 	for _, c := range []struct{ name, messageType, json, wire string }{
 		{"avro", "", `{"id":7,"to":{"city":"Oslo"}}`, "\x00\x00\x00\x00\x02\x0e\x02\x08Oslo"},
 		{"2", "", `{"id":-1,"to":null}`, "\x00\x00\x00\x00\x02\x01\x00"},
@@ -91,7 +91,7 @@ func TestFormatsInBothDirections(t *testing.T) {
 
 func TestBadRecordsHaveAReason(t *testing.T) {
 	t.Parallel()
-	r := open(t, serve(t, memregistry.Handler("", fixtures...)))
+	r := open(t, serve(t, memregistry.StaticHandler("", fixtures...)))
 	for wire, want := range map[string]string{
 		"\x00\x00\x00\x00\x63":             "schema 99: the registry has no such schema",
 		"\x00\x00\x00\x00\x02\x01\x00\x00": "1 bytes follow",
@@ -108,7 +108,7 @@ func TestBadRecordsHaveAReason(t *testing.T) {
 
 func TestLoginAndTLS(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewTLSServer(memregistry.Handler("ann:the-secret", fixtures...))
+	server := httptest.NewTLSServer(memregistry.StaticHandler("ann:the-secret", fixtures...))
 	defer server.Close()
 	const trust, login = "schema.registry.ssl.truststore.certificates", "basic.auth.user.info"
 	authority := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))

@@ -39,11 +39,11 @@ const (
 // requiredKinds are those without which the operator does not start. For the others, the store says
 // what is missing.
 func requiredKinds() []meta.Kind {
-	return meta.KindsWhere(func(k meta.KindInfo) bool { return k.Need == meta.Required })
+	return meta.KindsWhere(func(k meta.KindInfo) bool { return k.Need == meta.CRDRequired })
 }
 
 func optionalKinds() []meta.Kind {
-	return meta.KindsWhere(func(k meta.KindInfo) bool { return k.Need == meta.Optional })
+	return meta.KindsWhere(func(k meta.KindInfo) bool { return k.Need == meta.CRDOptional })
 }
 
 // checker finds out whether the API server, the CRDs and the RBAC rights are there, and reports
@@ -124,7 +124,7 @@ func neededRights(own string, cfg *config.Broker) []right {
 	need(true, own, clusterResource.Group, clusterResource.Resource, "", "get", "list", "watch", "create")
 	need(true, own, clusterResource.Group, clusterResource.Resource+"/status", cfg.KubernetesCluster(), "patch")
 	shared := meta.KindsWhere(func(k meta.KindInfo) bool {
-		return k.Need == meta.Required && k.Scope == meta.WatchedNamespaces
+		return k.Need == meta.CRDRequired && k.Scope == meta.WatchedNamespaces
 	})
 	for _, namespace := range cfg.KubernetesWatchNamespaces {
 		if namespace == "*" {

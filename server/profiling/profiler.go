@@ -8,8 +8,6 @@ import (
 	"kaas/meta/config"
 )
 
-// MERGED profiler implements server.Profiler with Pyroscope's client.
-
 // inUse is set while a broker pushes profiles. A process has only one CPU profiler, and its
 // profiles cover all brokers.
 var inUse atomic.Bool

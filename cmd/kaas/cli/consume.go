@@ -78,7 +78,7 @@ func (c *Consume) Check() (err error) {
 		}
 	}
 	if !c.Search.IsEmpty() && c.matcher == nil {
-		c.matcher, err = records.Compile(c.Search, limits.ClientDecodeBytes)
+		c.matcher, err = records.CompileQuery(c.Search, limits.ClientDecodeBytes)
 	}
 	return err
 }

@@ -205,9 +205,9 @@ func (c *shareConsumer) accept(ctx context.Context, records []*kgo.Record) error
 }
 
 // acknowledge waits for the broker's answer, also after ctx has ended.
-func (c *shareConsumer) acknowledge(ctx context.Context, status kgo.AckStatus, recs []*kgo.Record) (refusal, err error) {
-	if len(recs) > 0 { // none would mean all
-		c.client.MarkAcks(status, recs...)
+func (c *shareConsumer) acknowledge(ctx context.Context, status kgo.AckStatus, acked []*kgo.Record) (refusal, err error) {
+	if len(acked) > 0 { // none would mean all
+		c.client.MarkAcks(status, acked...)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.session.Timeout)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 
 // Each type of group has its own describe request, which answers GROUP_ID_NOT_FOUND for the other types.
 //
-// Requests go through coordretry, because franz-go gives up on most of them when FindCoordinator fails,
+// Requests go through records.RetryCoordinator, because franz-go gives up on most of them when FindCoordinator fails,
 // as it does during a failover and while a new cluster creates its offsets topic.
 
 const shareType = "share"

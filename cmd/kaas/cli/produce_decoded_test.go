@@ -13,9 +13,9 @@ import (
 
 func TestEditedDecodedValueIsNeverIgnoredInSilence(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(memregistry.Handler("", memregistry.Schema{Text: `"int"`},
-		memregistry.Schema{Type: "PROTOBUF", Text: `syntax = "proto3"; message A { A a = 1; } message B {}`},
-		memregistry.Schema{Text: `"string"`}))
+	server := httptest.NewServer(memregistry.StaticHandler("", memregistry.StaticSchema{Text: `"int"`},
+		memregistry.StaticSchema{Type: "PROTOBUF", Text: `syntax = "proto3"; message A { A a = 1; } message B {}`},
+		memregistry.StaticSchema{Text: `"string"`}))
 	defer server.Close()
 	const id, seven = `\u0000\u0000\u0000\u0000\u0001`, `"\u0000\u0000\u0000\u0000\u0001\u000e"`
 	const inHeader = `"value":"\u000e","headers":[{"key":"__value_schema_id","value":"` + id + `"}]`

@@ -76,12 +76,12 @@ func (s *Session) ListTopics(ctx context.Context, internal bool) error {
 			bytes, listed := sizes[topicPartition{t.Name, partition}]
 			size, known = size+bytes, known && listed
 		}
-		content := ""
+		sizeText := ""
 		if known {
-			t.SizeBytes, content = &size, text.Size(size)
+			t.SizeBytes, sizeText = &size, text.Size(size)
 		}
 		list = append(list, t)
-		rows.add(t.Name, t.PartitionCount, t.ReplicationFactor, content)
+		rows.add(t.Name, t.PartitionCount, t.ReplicationFactor, sizeText)
 	}
 	return s.print(list, rows)
 }

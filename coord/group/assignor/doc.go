@@ -1,13 +1,8 @@
-// Package assignor plans which member of a consumer group owns which partition:
-// the server-side assignors of KIP-848, uniform and range. It matches what Kafka's
-// UniformAssignor and RangeAssignor promise: plans are balanced, keep what a member
-// has where balance allows, and are the same for the same input. Their every choice
-// is Kafka's, too, but for the order of members and topics (sorted, not that of a hash)
-// and uniform plans for different subscriptions.
+// Package assignor computes the target assignments of groups: Uniform and Range for consumer groups
+// (KIP-848), Simple for share groups, and Sticky for the tasks of streams groups. All are
+// deterministic, and neither keep nor change their arguments.
 //
-// What it is not: it knows no group, no epoch and no protocol; it keeps no state.
-//
-// # Goroutines and locks
-//
-// None: pure functions over their arguments, which they do not keep or change.
+// Like Kafka's, the assignments are balanced and let a member keep what it has where balance
+// allows. Uniform and Range make the same choices as Kafka, with two exceptions: they visit members
+// and topics in sorted order, and Uniform differs for members with different subscriptions.
 package assignor

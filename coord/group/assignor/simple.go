@@ -4,13 +4,11 @@ import (
 	"slices"
 )
 
-// MERGED shareassignor is the "simple" assignor of share groups, in which several members may have
-// the same partition.
-
 // NameSimple is what ShareGroupDescribe calls the assignor.
 const NameSimple = "simple"
 
-// Simple returns the partitions of each member, by its index. If all members have the same subscription,
+// Simple is the assignor of share groups, in which several members may have the same partition. It
+// returns the partitions of each member, by its index. If all members have the same subscription,
 // their topics are spread together. Otherwise each topic is spread over its own subscribers.
 func Simple(members []Member, assignable Partitions) []Partitions {
 	targets := make([]Partitions, len(members))

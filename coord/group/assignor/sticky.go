@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// MERGED taskassignor decides which member of a streams group runs which task. It is pure and
-// deterministic. Like Kafka 4.4's assignor, it assigns no warm-up tasks and ignores racks and tags.
+// Sticky decides which member of a streams group runs which task. Like Kafka 4.4's assignor, it
+// assigns no warm-up tasks and ignores racks and tags.
 
 // Tasks are sorted partitions by subtopology id.
 type Tasks = map[string][]int32
@@ -42,7 +42,7 @@ type task struct {
 }
 
 type candidate struct {
-	*member
+	*taskMemberState
 	role   role
 	offset int64
 }
@@ -104,7 +104,7 @@ func Sticky(members []TaskMember, subtopologies []Subtopology, standbys int) []T
 }
 
 // newTasks lists the tasks by subtopology and partition, each with its candidates.
-func newTasks(subtopologies []Subtopology, members []*member) []*task {
+func newTasks(subtopologies []Subtopology, members []*taskMemberState) []*task {
 	var tasks []*task
 	byID := make(map[string][]task, len(subtopologies))
 	for _, s := range slices.SortedFunc(slices.Values(subtopologies), func(a, b Subtopology) int { return strings.Compare(a.ID, b.ID) }) {
@@ -149,8 +149,8 @@ func (t *task) keep(copies int, worst role, s *share) {
 		if len(t.holders) >= copies || c.role > worst {
 			return
 		}
-		if c.process.holds != t && s.take(c.member) {
-			t.give(c.member)
+		if c.process.holds != t && s.take(c.taskMemberState) {
+			t.give(c.taskMemberState)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func (t *task) markHolders() {
 }
 
 // give makes the first copy of t the active one.
-func (t *task) give(m *member) {
+func (t *task) give(m *taskMemberState) {
 	set := &m.result.Standby
 	if len(t.holders) == 0 {
 		set = &m.result.Active
@@ -179,7 +179,7 @@ func (t *task) give(m *member) {
 // share is an even division of tasks: each member may have base tasks, and extra members one more.
 type share struct{ base, extra int }
 
-func newShare(tasks int, members []*member) *share {
+func newShare(tasks int, members []*taskMemberState) *share {
 	s := &share{tasks / len(members), tasks % len(members)}
 	for _, m := range members {
 		if m.tasks > s.base {
@@ -190,7 +190,7 @@ func newShare(tasks int, members []*member) *share {
 }
 
 // take reports whether m may have another task, and counts it.
-func (s *share) take(m *member) bool {
+func (s *share) take(m *taskMemberState) bool {
 	if m.tasks == s.base && s.extra > 0 {
 		s.extra--
 		return true

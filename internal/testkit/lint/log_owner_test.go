@@ -35,7 +35,7 @@ func receiver(fn *ast.FuncDecl) string {
 }
 
 var (
-	// listWrite matches what builds a segment list, writes to one, or writes a field of locallog's
+	// listWrite matches what builds a segment list, writes to one, or writes a field of partition's
 	// segmentList. Only the methods of that type may.
 	listWrite = regexp.MustCompile(`^segment\.List$|(Segments\(\)|\blist)\.All\[.*\]$|^&\w+\.segments$|` +
 		`\bsegments\.(publish|(list|active|sizeBytes)\.(Store|Swap|CompareAndSwap|Add))$`)

@@ -1,5 +1,5 @@
-// Package memregistry is a schema registry for tests, with its log in memory. The state, the
-// service and the REST API are the real ones.
+// Package memregistry has two schema registries for tests. Registry is the real state, service and
+// REST API over a log in memory. StaticHandler serves a fixed list of schemas.
 package memregistry
 
 import (

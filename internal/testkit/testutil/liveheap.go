@@ -4,8 +4,6 @@ import (
 	"runtime"
 )
 
-// MERGED liveheap measures the heap, for tests that compare an estimate with it.
-
 // LiveHeapBytes returns what the process keeps. A test that calls it must not be parallel.
 func LiveHeapBytes() int64 {
 	var stats runtime.MemStats

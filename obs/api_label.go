@@ -5,9 +5,8 @@ import (
 	"runtime/pprof"
 )
 
-// MERGED apilabel names the API of a request in CPU samples.
-
-// APILabel is the goroutine label of one API. It is made once, so that using it does not allocate.
+// APILabel names the API of a request in CPU samples. It is made once, so that using it does not
+// allocate.
 type APILabel struct{ set context.Context }
 
 // NewAPILabel returns the label api=NAME.

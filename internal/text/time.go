@@ -10,8 +10,6 @@ import (
 	"time"
 )
 
-// MERGED timetext reads the times that people type.
-
 const day = 24 * time.Hour
 
 var (

@@ -33,7 +33,7 @@ type Joiner struct {
 	Failed func(error)
 }
 
-// Join makes one attempt with each earlier broker, and returns ErrStaleFence if the volume fails one.
+// Join makes one attempt with each earlier broker, and returns errStaleFence if the volume fails one.
 // A broker that does not answer may be dead, with only this one left to declare it so. It is
 // therefore tried again in the background, until it leaves the cluster or lifetime ends.
 func (j Joiner) Join(ctx, lifetime context.Context) error {
@@ -45,7 +45,7 @@ func (j Joiner) Join(ctx, lifetime context.Context) error {
 	for range j.Earlier {
 		select {
 		case err := <-results:
-			if errors.Is(err, ErrStaleFence) {
+			if errors.Is(err, errStaleFence) {
 				failure = err
 			}
 		case <-ctx.Done():
@@ -67,11 +67,11 @@ func (j Joiner) proveWith(ctx context.Context, other *assignment.Incarnation, fi
 	first <- err
 	backoff := clock.Backoff{First: firstRetry, Max: longestRetry}
 	warnings := obs.Limited{Every: time.Minute}
-	for err != nil && !errors.Is(err, ErrStaleFence) && clock.Sleep(ctx, backoff.Next()) {
+	for err != nil && !errors.Is(err, errStaleFence) && clock.Sleep(ctx, backoff.Next()) {
 		warnings.Warn(j.Logger, "the fence is not proved with another broker yet; retrying",
 			"node", other.NodeID, "error", err)
 		err = j.attempt(ctx, other)
-		if errors.Is(err, ErrStaleFence) && ctx.Err() == nil {
+		if errors.Is(err, errStaleFence) && ctx.Err() == nil {
 			j.Failed(err)
 		}
 	}
@@ -87,7 +87,7 @@ func (j Joiner) attempt(ctx context.Context, other *assignment.Incarnation) erro
 	case err == nil:
 		j.Logger.Info("the fence is proved with another broker",
 			"node", other.NodeID, "reopens", j.Mount.Reopens())
-	case peer.IsNotServed(err) && !errors.Is(err, ErrStaleFence):
+	case peer.IsNotServed(err) && !errors.Is(err, errStaleFence):
 		j.Logger.Warn("a broker of an older release cannot prove the fence; it does when it is upgraded",
 			"node", other.NodeID)
 		return nil

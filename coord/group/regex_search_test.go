@@ -15,7 +15,7 @@ func TestLargeRegex(t *testing.T) {
 		long: true, long + "a": false, "(?:a{100}){10}": true, "(?:a{1000}){70}": false, "(?:(?:a{1000}){1000}){1000}": false,
 		"orders-(?:eu|us)-[0-9]+": true, "a)(b": false, "(?i)a|b{2,5}|.*": true,
 	} {
-		if _, err := CompileTopicRegex(regex); (err == nil) != ok {
+		if _, err := compileTopicRegex(regex); (err == nil) != ok {
 			t.Errorf("%.40s: %v", regex, err)
 		}
 	}

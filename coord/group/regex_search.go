@@ -13,8 +13,8 @@ import (
 // group's expressions at most.
 const groupRegexCompileSteps = limits.GroupRegexTurnSteps / 4
 
-// CompileTopicRegex reads an expression of RE2's syntax. Topics must match as a whole.
-func CompileTopicRegex(expression string) (*regexp.Regexp, error) {
+// compileTopicRegex compiles a subscription in RE2's syntax. Topics must match as a whole.
+func compileTopicRegex(expression string) (*regexp.Regexp, error) {
 	pattern, err := boundedregex.Compile(expression)
 	if err != nil {
 		return nil, err
@@ -22,35 +22,33 @@ func CompileTopicRegex(expression string) (*regexp.Regexp, error) {
 	return pattern.Regexp, nil
 }
 
-// TopicSearch looks for the topics that an expression matches, in steps of a bounded
-// cost: nobody's expression may hold up the other groups of a shard. Owner: whoever
-// calls Step.
-type TopicSearch struct {
+// topicSearch finds the topics that a subscription's regular expression matches. It works in steps
+// of bounded cost, because the shard runs it between the requests of other groups.
+type topicSearch struct {
 	Regex string
 	Image *meta.Image
 	// Topics that were found so far, all and sorted after the last step.
 	Topics []string
 
 	started bool
-	pattern *boundedregex.Pattern // nil: it cannot be read, and matches nothing
+	pattern *boundedregex.Pattern // nil if the expression is invalid
 	allowed func(topic string) bool
 	next    int // of the image's topics
 }
 
-// NewTopicSearch begins a search among the topics that allowed lets through. The expression is compiled
-// by the first step.
-func NewTopicSearch(regex string, image *meta.Image, allowed func(topic string) bool) *TopicSearch {
-	return &TopicSearch{Regex: regex, Image: image, allowed: allowed}
+// newTopicSearch begins a search among the allowed topics. The first step compiles the expression.
+func newTopicSearch(regex string, image *meta.Image, allowed func(topic string) bool) *topicSearch {
+	return &topicSearch{Regex: regex, Image: image, allowed: allowed}
 }
 
-// Step goes on as far as one turn may; true: the topics are complete and sorted.
-func (s *TopicSearch) Step() bool {
+// Step does one turn's work, and reports whether the search is complete.
+func (s *topicSearch) Step() bool {
 	left := limits.GroupRegexTurnSteps
 	return s.StepWithin(&left)
 }
 
 // StepWithin is Step for searches that share a turn: it subtracts its work from left.
-func (s *TopicSearch) StepWithin(left *int) bool {
+func (s *topicSearch) StepWithin(left *int) bool {
 	if *left <= 0 {
 		return false
 	}

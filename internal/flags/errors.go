@@ -1,4 +1,5 @@
-// Package flags says what a flag takes, where the parser of flags would quote Go's own errors.
+// Package flags has what the programs share for their flags: aliases, and errors that say what a
+// flag takes.
 package flags
 
 import (
@@ -12,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Explain is a root command's function for flag errors.
-func Explain(cmd *cobra.Command, err error) error {
+// ExplainError is a root command's function for flag errors.
+func ExplainError(cmd *cobra.Command, err error) error {
 	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		name := invalid.GetFlag().Name
 		if target, isAlias := errors.AsType[*pflag.InvalidValueError](invalid.Unwrap()); isAlias {

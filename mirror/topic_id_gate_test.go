@@ -61,7 +61,7 @@ func TestIDsThatAClusterHasHad(t *testing.T) {
 
 		removed.Phase, removed.Partitions = assignment.Deleted, []assignment.Partition{{Holder: 1}}
 		expect(t, g, "records remain", "waits")
-		time.Sleep(patience)
+		time.Sleep(topicIDTimeout)
 		expect(t, g, "records remain for long", "new")
 
 		removed.Partitions, removed.Removal.Undropped = nil, []int32{0}

@@ -11,17 +11,17 @@ import (
 	"kaas/meta"
 )
 
-// MERGED topicid decides whether a new copy may have the topic id that it has at the source.
+// A TopicIDGate decides whether a new copy may have the topic id that it has at the source.
 //
 // Everything else in kaas takes an id for one topic's records: the trash, the notes of deletions,
 // the commit journal and the bucket. So an id that this cluster has had is given out again only
 // when all of them are done with it. A new id is always safe, and only costs some clients a restart.
 
-// patience is how long a copy waits for its id before it takes a new one.
-const patience = time.Minute
+// topicIDTimeout is how long a copy waits for its id before it takes a new one.
+const topicIDTimeout = time.Minute
 
-// errTaken marks a cause that does not end by itself.
-var errTaken = errors.New("the id is taken")
+// errTopicIDTaken marks a cause that does not end by itself.
+var errTopicIDTaken = errors.New("the id is taken")
 
 var errBeingDeleted = errors.New("the earlier topic with its id is still being deleted")
 
@@ -35,8 +35,8 @@ type TopicIDClaim struct {
 	Wait error
 }
 
-// Volume is what a mode knows of earlier topics.
-type Volume interface {
+// TopicIDHistory is what a mode knows of earlier topics.
+type TopicIDHistory interface {
 	// check returns an error while something is left of an earlier topic with the id. used says
 	// that there was one.
 	check(*TopicIDClaim) (used bool, err error)
@@ -46,7 +46,7 @@ type Volume interface {
 
 // TopicIDGate decides about claims. One goroutine at a time may use it.
 type TopicIDGate struct {
-	Volume Volume
+	Volume TopicIDHistory
 	Bucket Bucket
 	Logger *slog.Logger
 
@@ -114,8 +114,8 @@ func (g *TopicIDGate) settle(c *TopicIDClaim, releaseErr error) {
 	}
 	w := g.waits[c.ID]
 	if w == nil {
-		c.Wait = fmt.Errorf("%w: the source gives it to another topic too", errTaken)
-	} else if c.Wait != nil && !errors.Is(c.Wait, errTaken) && time.Since(w.since) < patience {
+		c.Wait = fmt.Errorf("%w: the source gives it to another topic too", errTopicIDTaken)
+	} else if c.Wait != nil && !errors.Is(c.Wait, errTopicIDTaken) && time.Since(w.since) < topicIDTimeout {
 		return
 	}
 	delete(g.waits, c.ID)

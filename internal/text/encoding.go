@@ -1,5 +1,7 @@
-// Package text turns the bytes of a text file into UTF-8. A byte order mark names the encoding,
-// and text without one stays as it is.
+// Package text reads what people write and formats what they read. It decodes text files, parses
+// times, formats sizes and hides the credentials in URLs.
+//
+// The encoding of a file is named by its byte order mark. Text without one stays as it is.
 package text
 
 import (

@@ -16,33 +16,33 @@ import (
 )
 
 const (
-	// autoCreateStalledMs is how long, after a wait for a new topic ran out, the others are cut
-	// to autoCreateStalledWaitMs, about what the making of a topic takes.
+	// After a wait for a new topic has timed out, further waits are cut to autoCreateStalledWaitMs
+	// for autoCreateStalledMs. That is about what creating a topic takes.
 	autoCreateStalledMs     = 30_000
 	autoCreateStalledWaitMs = 100
 )
 
-// autoCreator makes topics on first use. Its exported fields are set before the first
-// request and not changed after.
+// autoCreator creates the topics that Metadata names, and the internal topics that FindCoordinator
+// needs. The handlers have asked the authorizer before. Its exported fields are set before the
+// first request.
 type autoCreator struct {
 	Config *config.Broker
 	Clock  func() time.Time
 	Logger *slog.Logger
 
-	// stalledUntilMs: a reply waited in vain; until then the others hardly wait
-	// (wait). clock.MonotonicMillis, 0 at first. A single word: whichever of several writers
-	// comes last is as good as the others.
+	// stalledUntilMs is the clock.MonotonicMillis until which waits are short. Concurrent writers
+	// store nearly the same value, so it needs no lock.
 	stalledUntilMs atomic.Int64
 	failures       obs.Limited // clients ask again and again
 }
 
-// Create makes the topics and waits until they are served, but not longer than a
-// reply may; what was begun goes on.
+// Create creates the topics and waits until they are served. A creation continues after the wait
+// has timed out. Create blocks, so it runs on the worker pool.
 func (t *autoCreator) Create(creator meta.TopicCreator, names []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), t.wait())
 	defer cancel()
 	for _, name := range names {
-		partitions, overrides := t.shape(name)
+		partitions, overrides := t.settings(name)
 		err := creator.EnsureTopic(ctx, name, partitions, overrides)
 		if errors.Is(err, context.DeadlineExceeded) {
 			t.stalledUntilMs.Store(clock.MonotonicMillis(t.Clock()) + autoCreateStalledMs)
@@ -53,10 +53,10 @@ func (t *autoCreator) Create(creator meta.TopicCreator, names []string) {
 	}
 }
 
-// wait is how long a reply may wait for topics. Replies leave a connection in
-// order, so a client's Fetch waits behind its FindCoordinator: where topics do not
-// come to be (a full disk), one reply in autoCreateStalledMs waits long, and
-// the others answer nearly at once, as Kafka's always do.
+// wait is how long a response may wait for topics. Responses leave a connection in order, so a
+// client's Fetch waits behind its FindCoordinator. While topics cannot be created, as on a full
+// disk, only one response in autoCreateStalledMs waits long. The others are sent nearly at once, as
+// Kafka's always are.
 func (t *autoCreator) wait() time.Duration {
 	if clock.MonotonicMillis(t.Clock()) < t.stalledUntilMs.Load() {
 		return autoCreateStalledWaitMs * time.Millisecond
@@ -64,9 +64,9 @@ func (t *autoCreator) wait() time.Duration {
 	return limits.AutoCreateWaitMs * time.Millisecond
 }
 
-// shape is with how many partitions and which settings a topic is made: an internal
-// topic has its own (Kafka: DefaultAutoTopicCreationManager.creatableTopic).
-func (t *autoCreator) shape(name string) (partitions int32, overrides map[string]string) {
+// settings returns the partition count and the configuration of a new topic. Internal topics have
+// their own (Kafka: DefaultAutoTopicCreationManager.creatableTopic).
+func (t *autoCreator) settings(name string) (partitions int32, overrides map[string]string) {
 	switch name {
 	case meta.ConsumerOffsetsTopic:
 		return t.Config.OffsetsTopicNumPartitions, compacted(t.Config.OffsetsTopicSegmentBytes)
@@ -88,7 +88,7 @@ func (t *autoCreator) shape(name string) (partitions int32, overrides map[string
 func (t *autoCreator) InternalResource(name string, partitions int32) *meta.KafkaTopic {
 	topic := meta.NewKafkaTopic(name)
 	topic.Metadata.Labels = map[string]string{meta.InternalLabel: "true"}
-	configured, overrides := t.shape(name)
+	configured, overrides := t.settings(name)
 	if partitions == 0 {
 		partitions = configured
 	}

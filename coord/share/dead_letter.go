@@ -10,6 +10,9 @@ import (
 	"kaas/codec/batch"
 )
 
+// This file builds the records of a share group's dead-letter topic (KIP-1191), and has the rules
+// on which topics may get them.
+
 // deadLetterBatchBytes bounds a batch of dead letters. One record may be larger.
 const deadLetterBatchBytes = 1 << 20
 

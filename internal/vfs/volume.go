@@ -11,16 +11,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MERGED uncached reads and creates small files that other machines write too. The client of a
-// network volume caches contents, sizes and the absence of names, often for 30 s. These functions
-// ask the server instead.
+// A Volume reads and creates small files that other machines write too. The client of a network
+// volume caches contents, sizes and the absence of names, often for 30 s. These methods ask the
+// server instead.
 
 // BlockBytes is the unit of a direct read or write.
 const BlockBytes = DirectAlignment
 
 // Volume is a mounted file system.
 type Volume struct {
-	// FS is vfs.OS, or a wrapper around it that injects faults.
+	// FS is OS, or a wrapper around it that injects faults.
 	FS FS
 	// Local says that the page cache is coherent, because no other machine mounts the file system.
 	Local bool

@@ -46,7 +46,7 @@ func TestInternalTopicsCanBeMade(t *testing.T) {
 	t.Parallel()
 	topics := &autoCreator{Config: config.DefaultBroker()}
 	for _, name := range []string{meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic} {
-		partitions, overrides := topics.shape(name)
+		partitions, overrides := topics.settings(name)
 		if partitions != 50 {
 			t.Errorf("%s has %d partitions", name, partitions)
 		}

@@ -16,7 +16,7 @@ import (
 // deleted it has not yet recorded that.
 const trashGrace = 5 * time.Second
 
-var errInTrash = fmt.Errorf("%w: the trash has a topic with it", errTaken)
+var errInTrash = fmt.Errorf("%w: the trash has a topic with it", errTopicIDTaken)
 
 // StandaloneVolume is the Volume of a standalone broker.
 type StandaloneVolume struct {
@@ -32,7 +32,7 @@ func (s StandaloneVolume) check(c *TopicIDClaim) (used bool, err error) {
 		return used, errInTrash
 	}
 	if used && !s.Logs.Known().Complete() {
-		return used, fmt.Errorf("%w: a missing log directory may have records with it", errTaken)
+		return used, fmt.Errorf("%w: a missing log directory may have records with it", errTopicIDTaken)
 	}
 	if id, open := s.Logs.TopicID(c.Topic); open && id == c.ID && deleted {
 		return used, errBeingDeleted
@@ -42,7 +42,7 @@ func (s StandaloneVolume) check(c *TopicIDClaim) (used bool, err error) {
 		return used, err
 	}
 	if len(dirs) > 0 {
-		return used, fmt.Errorf("%w: %s has records with it", errTaken, dirs[0])
+		return used, fmt.Errorf("%w: %s has records with it", errTopicIDTaken, dirs[0])
 	}
 	return used, s.Logs.FinishDeletions(c.ID)
 }
@@ -58,7 +58,7 @@ func (s SharedVolume) check(c *TopicIDClaim) (used bool, err error) {
 	case t == nil:
 		return false, nil
 	case t.Name != c.Topic:
-		return true, fmt.Errorf("%w: it belongs to topic %s", errTaken, t.Name)
+		return true, fmt.Errorf("%w: it belongs to topic %s", errTopicIDTaken, t.Name)
 	case t.Phase == assignment.Trashed && (t.Removal == nil || time.Since(t.Removal.At) > trashGrace):
 		return true, errInTrash
 	case !lifecycle.Destroyed(t):

@@ -8,34 +8,35 @@ import (
 	"strings"
 )
 
-// MERGED registrytest is a schema registry for tests. It follows the documented API of Confluent's, and only reads.
+// StaticHandler shares no code with the registry. It follows the documented API of Confluent's, and
+// only reads.
 
-// Schema has the id of its position in the registry, from 1, and is version 1 of its subject.
-type Schema struct {
+// StaticSchema has the id of its position in the registry, from 1, and is version 1 of its subject.
+type StaticSchema struct {
 	Subject string `json:"subject"`
 	// Type is PROTOBUF, JSON, or empty for Avro.
-	Type       string      `json:"schemaType,omitempty"`
-	Text       string      `json:"schema"`
-	References []Reference `json:"references,omitempty"`
-	ID         int         `json:"id"`
+	Type       string            `json:"schemaType,omitempty"`
+	Text       string            `json:"schema"`
+	References []StaticReference `json:"references,omitempty"`
+	ID         int               `json:"id"`
 }
 
-// Reference names another schema.
-type Reference struct {
+// StaticReference names another schema.
+type StaticReference struct {
 	Name    string `json:"name"`
 	Subject string `json:"subject"`
 	Version int    `json:"version"`
 }
 
-// Handler serves the schemas. login is name:password, or empty for none.
-func Handler(login string, schemas ...Schema) http.Handler {
+// StaticHandler serves the schemas. login is name:password, or empty for none.
+func StaticHandler(login string, schemas ...StaticSchema) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at := -1
 		if id, ok := strings.CutPrefix(r.URL.Path, "/schemas/ids/"); ok {
 			n, _ := strconv.Atoi(id) // anything else is not found
 			at = n - 1
 		} else {
-			at = slices.IndexFunc(schemas, func(s Schema) bool {
+			at = slices.IndexFunc(schemas, func(s StaticSchema) bool {
 				return slices.Contains([]string{"1", "latest", "-1"}, strings.TrimPrefix(r.URL.Path, "/subjects/"+s.Subject+"/versions/"))
 			})
 		}

@@ -2,8 +2,6 @@ package meta
 
 import "sync/atomic"
 
-// MERGED aclgap tells the authorizer that the resource store has not loaded all ACLs.
-
 // ACLGap says which restrictions may be missing, because their manifests do not fit into memory.
 type ACLGap int32
 
@@ -16,7 +14,7 @@ const (
 	ACLGapUnknown
 )
 
-// ACLGapSignal carries the Gap from a store to the authorizer.
+// ACLGapSignal tells the authorizer that the resource store has not loaded all ACLs.
 type ACLGapSignal struct {
 	gap     atomic.Int32
 	changed atomic.Pointer[func()]

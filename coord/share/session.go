@@ -12,10 +12,15 @@ import (
 	"kaas/internal/budget"
 )
 
+// A share session belongs to one member of a share group. It has the partitions that the member
+// fetches from and the epoch of its next request, and it ends with the connection that opened it.
+//
+// One mutex guards all sessions. It is a leaf, and no callback runs under it.
+
 // The epochs that open and close a session.
 const (
-	OpenEpoch  = 0
-	CloseEpoch = -1
+	OpenSessionEpoch  = 0
+	CloseSessionEpoch = -1
 )
 
 // The memory of a session with the last request that it keeps, and of each of its partitions.
@@ -108,14 +113,14 @@ func (c *SessionCache) apply(r *SessionRequest) (s *Session, entries []SessionEn
 	defer c.mu.Unlock()
 	s = c.sessions[r.SessionKey]
 	switch {
-	case r.Epoch == OpenEpoch:
+	case r.Epoch == OpenSessionEpoch:
 		if s != nil {
 			interrupt = c.remove(s)
 		}
 		s, code = c.open(r)
 	case s == nil:
 		code = kerr.ShareSessionNotFound
-	case r.Epoch == CloseEpoch:
+	case r.Epoch == CloseSessionEpoch:
 		interrupt = c.remove(s)
 	case r.Epoch != s.epoch:
 		code = kerr.InvalidShareSessionEpoch

@@ -10,10 +10,8 @@ import (
 	"kaas/meta"
 )
 
-// MERGED configsecret keeps the passwords of the dynamic broker configuration in one Secret. A
-// KafkaBrokerConfig refers to them by their keys in it.
-
-// ConfigSecret is that Secret in a resource store. It need not exist.
+// ConfigSecret is the Secret with the passwords of the dynamic broker configuration. A
+// KafkaBrokerConfig refers to them by their keys in it. The Secret need not exist.
 type ConfigSecret struct {
 	Store meta.ResourceStore
 	Name  string

@@ -10,9 +10,6 @@ import (
 	"kaas/internal/clock"
 )
 
-// MERGED coordretry repeats a request of the console or the command line while its coordinator
-// moves to another broker or loads.
-
 // IsCoordinatorError reports whether err has one of the codes for which clients find the coordinator again.
 func IsCoordinatorError(err error) bool {
 	return errors.Is(err, kerr.NotCoordinator) ||
@@ -20,7 +17,8 @@ func IsCoordinatorError(err error) bool {
 		errors.Is(err, kerr.CoordinatorLoadInProgress)
 }
 
-// RetryCoordinator calls attempt until its error is not Retriable, the timeout has passed or ctx has ended, and
+// RetryCoordinator repeats a request while its coordinator moves to another broker or loads. It
+// calls attempt until IsCoordinatorError is false, the timeout has passed or ctx has ended, and
 // returns the last result. Each attempt must find the coordinator again, and bound its own time.
 func RetryCoordinator[T any](ctx context.Context, timeout time.Duration, attempt func() (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)

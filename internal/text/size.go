@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// MERGED sizetext formats sizes for people. Scripts may read what the commands print, so each
+// These functions format sizes for people. Scripts may read what the commands print, so each
 // notation stays as it is.
 
 // Size writes a size without a space, such as "1.5KiB", so that a table's columns can be split at
@@ -19,7 +19,7 @@ func Size(bytes int64) string {
 	return fmt.Sprintf("%.1f%s", size, unit)
 }
 
-// SizeUpToMiB uses no unit above SizeUpToMiB, so that the progress of a large copy stays visible.
+// SizeUpToMiB uses no unit above MiB, so that the progress of a large copy stays visible.
 func SizeUpToMiB(bytes int64) string {
 	if bytes < 1<<20 {
 		return fmt.Sprintf("%d bytes", bytes)

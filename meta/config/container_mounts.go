@@ -20,7 +20,7 @@ type mounts []mount
 var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
 // mounts returns nil if they cannot be read.
-func (r ContainerRoot) mounts() (all mounts) {
+func (r containerRoot) mounts() (all mounts) {
 	text, err := os.ReadFile(string(r) + "/proc/self/mountinfo")
 	if err != nil {
 		return nil // VolumeWarnings reports it

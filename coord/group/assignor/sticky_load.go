@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-type member struct {
+type taskMemberState struct {
 	*TaskMember
 	process *process
 	result  *TaskAssignment
@@ -16,18 +16,18 @@ type member struct {
 
 type process struct {
 	id      string
-	members queue[*member]
+	members queue[*taskMemberState]
 	tasks   int
 	// holds is the task being placed, if the process has a copy of it.
 	holds *task
 }
 
 // newMembers returns the members sorted by id, and their processes.
-func newMembers(input []TaskMember, results []TaskAssignment) (members []*member, processes queue[*process]) {
+func newMembers(input []TaskMember, results []TaskAssignment) (members []*taskMemberState, processes queue[*process]) {
 	for i := range input {
-		members = append(members, &member{TaskMember: &input[i], result: &results[i]})
+		members = append(members, &taskMemberState{TaskMember: &input[i], result: &results[i]})
 	}
-	slices.SortFunc(members, func(a, b *member) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(members, func(a, b *taskMemberState) int { return strings.Compare(a.ID, b.ID) })
 	byID := map[string]*process{}
 	for _, m := range members {
 		if byID[m.Process] == nil {
@@ -40,7 +40,7 @@ func newMembers(input []TaskMember, results []TaskAssignment) (members []*member
 	return members, processes
 }
 
-func (m *member) Compare(o *member) int {
+func (m *taskMemberState) Compare(o *taskMemberState) int {
 	return cmp.Or(cmp.Compare(m.tasks, o.tasks), strings.Compare(m.ID, o.ID))
 }
 

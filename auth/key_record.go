@@ -10,11 +10,12 @@ import (
 	"kaas/auth/scram"
 )
 
-// MERGED keyrecord holds the SCRAM keys that are derived from the password in a user's Secret, and
-// decides between them and the keys in the user's spec. In cluster mode they are stored in the key
-// Secrets and in each broker's copy of those, and in standalone mode in the user's status.
+// A key record holds the SCRAM keys that are derived from the password in a user's Secret. In
+// cluster mode the records are stored in the key Secrets and in each broker's copy of those, and in
+// standalone mode in the user's status. key_record_choice.go decides between a record and the keys
+// in the user's spec.
 
-const formatVersion = 1
+const keyRecordsVersion = 1
 
 // KeyRecord holds the keys of one user's password.
 type KeyRecord struct {
@@ -92,37 +93,37 @@ func KeyFingerprint(c *scram.Credential) string {
 // KeyRecords maps the uids of users to their keys. A record is never modified.
 type KeyRecords map[string]*KeyRecord
 
-// document is the content of a key Secret, and of the broker's copy of them all.
-type document struct {
+// keyRecordsDocument is the content of a key Secret, and of the broker's copy of them all.
+type keyRecordsDocument struct {
 	Version int        `json:"version"`
 	Users   KeyRecords `json:"users"`
 }
 
 var (
-	errNewerFormat = errors.New("it has the format of a newer kaas")
-	// ErrDamagedKeyRecord has no detail, because a decoder's message may quote the content.
-	ErrDamagedKeyRecord = errors.New("its content is damaged")
+	errNewerKeyRecords = errors.New("it has the format of a newer kaas")
+	// ErrDamagedKeyRecords has no detail, because a decoder's message may quote the content.
+	ErrDamagedKeyRecords = errors.New("its content is damaged")
 )
 
 // Encode returns the content of a key Secret.
 func (r KeyRecords) Encode() []byte {
-	text, _ := json.Marshal(document{formatVersion, r}) // these types always encode
+	text, _ := json.Marshal(keyRecordsDocument{keyRecordsVersion, r}) // these types always encode
 	return text
 }
 
-// DecodeKeyRecord reads what Encode has written.
-func DecodeKeyRecord(text []byte) (KeyRecords, error) {
-	var d document
+// DecodeKeyRecords reads what Encode has written.
+func DecodeKeyRecords(text []byte) (KeyRecords, error) {
+	var d keyRecordsDocument
 	err := json.Unmarshal(text, &d)
-	if d.Version > formatVersion {
-		return nil, errNewerFormat
+	if d.Version > keyRecordsVersion {
+		return nil, errNewerKeyRecords
 	}
-	if err != nil || d.Version != formatVersion {
-		return nil, ErrDamagedKeyRecord
+	if err != nil || d.Version != keyRecordsVersion {
+		return nil, ErrDamagedKeyRecords
 	}
 	for _, r := range d.Users {
 		if !r.valid() {
-			return nil, ErrDamagedKeyRecord
+			return nil, ErrDamagedKeyRecords
 		}
 	}
 	return d.Users, nil

@@ -6,9 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MERGED streamstask shows the tasks of a streams group as partitions, for the command line and the console.
-
-// TaskPartitions returns what tasks read, by topic. The topology may be nil.
+// TaskPartitions returns the partitions that the tasks of a streams group read, by topic, for the
+// command line and the console. The topology may be nil.
 func TaskPartitions(topology *kmsg.StreamsGroupDescribeResponseGroupTopology, tasks []kmsg.TaskIDs) map[string][]int32 {
 	read := map[string][]int32{}
 	if topology == nil {
