@@ -6,9 +6,6 @@ import "kaas/internal/limits"
 // connections cannot take a partition offline. Without a limit, all parts are 0.
 type Descriptors int
 
-// ProcessDescriptors returns the plan for this process.
-func ProcessDescriptors() Descriptors { return Descriptors(OpenFiles()) }
-
 // LogFiles is the number of open log files above which unused ones are closed.
 func (d Descriptors) LogFiles() int { return min(int(d)/limits.OpenFilesShare, limits.OpenFiles) }
 

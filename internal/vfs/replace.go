@@ -10,13 +10,6 @@ import (
 // content. So does a restart after a crash if the temporary file was synced; that file may then be
 // left over.
 
-// Renamer is the part of vfs.FS that a replacement needs.
-type Renamer interface {
-	Rename(from, to string) error
-	Remove(name string) error
-	SyncDir(dir string) error
-}
-
 // ReplaceCleanup says after which failures the temporary file is removed.
 type ReplaceCleanup int
 
@@ -38,7 +31,7 @@ type ReplaceOptions struct {
 
 // Replace calls write, which must leave temporary complete and closed, and renames that to name.
 // The file's mode and its sync are up to write.
-func Replace(fsys Renamer, temporary, name string, o ReplaceOptions, write func() error) error {
+func Replace(fsys FS, temporary, name string, o ReplaceOptions, write func() error) error {
 	if err := write(); err != nil {
 		if o.Cleanup == KeepTemporary {
 			return err
@@ -57,7 +50,7 @@ func Replace(fsys Renamer, temporary, name string, o ReplaceOptions, write func(
 	return fsys.SyncDir(o.SyncDir)
 }
 
-func removeIfExists(fsys Renamer, name string) error {
+func removeIfExists(fsys FS, name string) error {
 	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -65,25 +58,9 @@ func removeIfExists(fsys Renamer, name string) error {
 }
 
 // ReplaceFile is Replace for an empty file of package os, which it fills, syncs and closes.
-func ReplaceFile(fsys Renamer, temporary *os.File, name string, content []byte, o ReplaceOptions) error {
+func ReplaceFile(fsys FS, temporary *os.File, name string, content []byte, o ReplaceOptions) error {
 	return Replace(fsys, temporary.Name(), name, o, func() error {
 		_, err := temporary.Write(content)
 		return errors.Join(err, temporary.Sync(), temporary.Close())
 	})
-}
-
-// OSRenamer is the operating system's file system, for callers that do not use vfs.
-var OSRenamer Renamer = osRenamer{}
-
-type osRenamer struct{}
-
-func (osRenamer) Rename(from, to string) error { return os.Rename(from, to) }
-func (osRenamer) Remove(name string) error     { return os.Remove(name) }
-
-func (osRenamer) SyncDir(name string) error {
-	dir, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -11,6 +11,7 @@ import (
 
 // recorder notes each step and fails those in failures.
 type recorder struct {
+	FS       // nil: a replacement needs only the methods below
 	steps    []string
 	failures map[string]error
 }
@@ -73,7 +74,7 @@ func TestWriteReplacesAFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := ReplaceFile(OSRenamer, temporary, name, []byte(want), ReplaceOptions{SyncDir: dir}); err != nil {
+		if err := ReplaceFile(OS, temporary, name, []byte(want), ReplaceOptions{SyncDir: dir}); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := os.ReadFile(name); err != nil || string(got) != want {

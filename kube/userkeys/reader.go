@@ -199,5 +199,5 @@ func writePrivateFile(path string, content []byte) error {
 		return err
 	}
 	options := vfs.ReplaceOptions{SyncDir: filepath.Dir(path), Cleanup: vfs.KeepTemporary}
-	return vfs.ReplaceFile(vfs.OSRenamer, file, path, content, options)
+	return vfs.ReplaceFile(vfs.OS, file, path, content, options)
 }

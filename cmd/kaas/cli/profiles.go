@@ -15,7 +15,6 @@ import (
 
 	"kaas/auth/clientconfig"
 	"kaas/internal/text"
-	"kaas/internal/vfs"
 	"kaas/meta"
 )
 
@@ -53,9 +52,9 @@ func readProfiles() (*profiles, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	text, err := text.Decode(string(data))
+	content, err := text.Decode(string(data))
 	if err == nil {
-		decoder := json.NewDecoder(strings.NewReader(text))
+		decoder := json.NewDecoder(strings.NewReader(content))
 		decoder.DisallowUnknownFields()
 		err = decoder.Decode(all)
 	}
@@ -82,7 +81,16 @@ func (all *profiles) write() error {
 	if err != nil {
 		return err
 	}
-	return vfs.ReplaceFile(vfs.OSRenamer, f, path, append(data, '\n'), vfs.ReplaceOptions{})
+	// Package vfs is for Linux only, and this command also runs on macOS and Windows.
+	_, err = f.Write(append(data, '\n'))
+	err = errors.Join(err, f.Sync(), f.Close())
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return nil
 }
 
 func (all *profiles) find(name string) (*profile, error) {

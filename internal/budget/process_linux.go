@@ -20,6 +20,9 @@ func OpenFiles() int {
 	return int(limit.Cur)
 }
 
+// ProcessDescriptors divides the open file limit of this process.
+func ProcessDescriptors() Descriptors { return Descriptors(OpenFiles()) }
+
 // MachineMemory returns the bytes of the machine's memory, or 0 if the kernel does not say.
 func MachineMemory() int64 {
 	var info unix.Sysinfo_t
