@@ -38,7 +38,7 @@ func produceCommand() *cobra.Command {
 status is 0 only if every record was acknowledged. A missing topic is created if the broker
 allows auto-creation.
 
-Text may be UTF-16, and have CRLF and byte order marks; records get UTF-8 without them.
+Text may be UTF-16 with a byte order mark, and have CRLF; records get UTF-8 without either.
 --input binary-lines splits at LF and changes nothing else. --input raw sends all of the
 input as one record, unchanged. --input json reads the lines that kaas consume -o json
 prints, and takes their keys, values and headers.

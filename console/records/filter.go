@@ -139,8 +139,6 @@ func (f *filter) ResolveName(name string) (value any, known bool) {
 	return value, true
 }
 
-func isContainer(value any) bool { return isA[map[string]any](value) || isA[[]any](value) }
-
 func isA[T any](value any) bool {
 	_, ok := value.(T)
 	return ok
@@ -154,7 +152,7 @@ func (f *filter) treeOf(field *Field) any {
 	case text == nil:
 		return nil
 	case field.Decoded != nil && field.Decoded.Tree != nil:
-		return withNumbers(field.Decoded.Tree())
+		return field.Decoded.Tree()
 	case !utf8.Valid(text):
 		return text
 	case !json.Valid(text):
@@ -162,23 +160,4 @@ func (f *filter) treeOf(field *Field) any {
 	default:
 		return readDocument(f.ctx, text, &f.failure)
 	}
-}
-
-// withNumbers replaces the numbers of JSON by CEL's, in place.
-func withNumbers(tree any) any {
-	switch v := tree.(type) {
-	case map[string]any:
-		for key, value := range v {
-			if isContainer(value) || isA[json.Number](value) {
-				v[key] = withNumbers(value)
-			}
-		}
-	case []any:
-		for i := range v {
-			v[i] = withNumbers(v[i])
-		}
-	case json.Number:
-		return numberOf(string(v))
-	}
-	return tree
 }

@@ -91,8 +91,8 @@ func (t *avroType) hasLabel(label string) bool {
 func compileAvro(b *bundle) (codec, error) {
 	var parser avroschema.Parser
 	for _, r := range b.references {
-		if _, err := parser.Parse(r.text); err != nil {
-			return nil, fmt.Errorf("%.200s: %w", r.name, err)
+		if _, err := parser.Parse(r.Text); err != nil {
+			return nil, fmt.Errorf("%.200s: %w", r.Name, err)
 		}
 	}
 	parsed, err := parser.Parse(b.root.Schema)

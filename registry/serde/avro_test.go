@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"kaas/internal/testkit/testutil"
+	"kaas/registry/format"
 )
 
 // converter is a schema without a registry. Its payloads have no id.
@@ -19,7 +20,7 @@ type converter struct {
 	*Encoder
 }
 
-func converterOf(t *testing.T, format sr.SchemaType, text string, references ...reference) converter {
+func converterOf(t *testing.T, format sr.SchemaType, text string, references ...format.Reference) converter {
 	t.Helper()
 	c, err := (&bundle{root: sr.Schema{Schema: text, Type: format}, references: references}).compile()
 	if err != nil {

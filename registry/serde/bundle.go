@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"kaas/internal/limits"
+	"kaas/registry/format"
 )
 
 var errTooLarge = fmt.Errorf("with its references it has more than %d bytes or %d parts", limits.RegistrySchemaBytes, limits.RegistryReferences)
@@ -16,13 +17,11 @@ type bundle struct {
 	id   int
 	root sr.Schema
 	// references come after those that they need themselves.
-	references []reference
+	references []format.Reference
 	seen       map[string]bool
 	sizeBytes  int
 	ceilings   ceilings
 }
-
-type reference struct{ name, text string }
 
 // referenceBytes is what a reference counts besides its names.
 const referenceBytes = 40
@@ -61,7 +60,7 @@ func (b *bundle) follow(ctx context.Context, client *sr.Client, from sr.SubjectS
 		if err := b.follow(ctx, client, found); err != nil {
 			return err
 		}
-		b.references = append(b.references, reference{to.Name, found.Schema.Schema})
+		b.references = append(b.references, format.Reference{Name: to.Name, Text: found.Schema.Schema})
 	}
 	return nil
 }

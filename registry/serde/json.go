@@ -38,10 +38,7 @@ func (c jsonCodec) memoryBytes() int { return c.sizeBytes }
 
 func (c jsonCodec) encoder(string) (*Encoder, error) {
 	v := &jsonValidator{}
-	source := jsondialect.Source{Text: c.root.Schema, Patterns: v.compilePattern}
-	for _, r := range c.references {
-		source.References = append(source.References, jsondialect.Reference{Name: r.name, Text: r.text})
-	}
+	source := jsondialect.Source{Text: c.root.Schema, References: c.references, Patterns: v.compilePattern}
 	compiled, err := jsondialect.Compile(source)
 	if err != nil {
 		return nil, fmt.Errorf("the schema cannot be used: %.500s", oneLine(err.Error()))

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"kaas/internal/testkit/testutil"
+	"kaas/registry/format"
 )
 
 // Each row is a schema's keywords, a value that fits, one that does not, and the reason.
@@ -44,8 +45,8 @@ func TestJSONSchemasAsRegistriesHoldThem(t *testing.T) {
 		{`"$id":"urn:shop:order","type":"array","items":{"$ref":"urn:shop:order"}`, `[[]]`, `[1]`, "want array"},
 	} {
 		c := converterOf(t, sr.TypeJSON, "{"+row[0]+"}",
-			reference{"id.json", `{"type":"integer"}`}, reference{"user/id.json", `{"type":"string"}`},
-			reference{"../id.json", `{"type":"null"}`})
+			format.Reference{Name: "id.json", Text: `{"type":"integer"}`}, format.Reference{Name: "user/id.json", Text: `{"type":"string"}`},
+			format.Reference{Name: "../id.json", Text: `{"type":"null"}`})
 		c.stores(row[1], row[1])
 		c.refuses(row[2], row[3])
 	}

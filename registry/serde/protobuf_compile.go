@@ -8,11 +8,7 @@ import (
 )
 
 func compileProtobuf(b *bundle) (codec, error) {
-	in := format.Input{Text: b.root.Schema, New: true}
-	for _, r := range b.references {
-		in.References = append(in.References, format.Reference{Name: r.name, Text: r.text})
-	}
-	compiled, err := protofile.Compile(in)
+	compiled, err := protofile.Compile(format.Input{Text: b.root.Schema, References: b.references, New: true})
 	if err != nil {
 		return nil, err
 	}

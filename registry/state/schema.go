@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"kaas/internal/jsontree"
 	"kaas/registry/format"
 )
 
@@ -181,13 +182,11 @@ func (s *Schema) means(c Content) bool {
 
 // sortedJSON returns other texts as they are.
 func sortedJSON(text string) string {
-	decoder := json.NewDecoder(bytes.NewReader([]byte(text)))
-	decoder.UseNumber()
-	var value any
-	if !json.Valid([]byte(text)) || decoder.Decode(&value) != nil {
+	tree, err := jsontree.ParseLenient([]byte(text), nil)
+	if err != nil {
 		return text
 	}
-	return string(encode(value))
+	return string(tree.Append(nil, jsontree.Style{Sorted: true}))
 }
 
 // encode returns compact JSON, in which "<" and ">" stand for themselves as in other registries.

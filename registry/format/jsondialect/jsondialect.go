@@ -14,6 +14,7 @@ import (
 
 	"kaas/internal/limits"
 	"kaas/internal/text"
+	"kaas/registry/format"
 )
 
 const (
@@ -30,13 +31,10 @@ const (
 const annotatedFormats = `date date-time duration email hostname ipv4 ipv6 iri iri-reference json-pointer period
 	relative-json-pointer semver time uri uri-reference uri-template uuid`
 
-// Reference is a schema that a $ref may lead to.
-type Reference struct{ Name, Text string }
-
 // Source is a schema to compile.
 type Source struct {
 	Text       string
-	References []Reference
+	References []format.Reference
 	// Patterns compiles the regular expressions.
 	Patterns jsonschema.RegexpEngine
 	// Admit, if set, is called at the start of each attempt to compile. Its result sees each document
@@ -54,7 +52,7 @@ type Compiled struct {
 	// documents has the parsed texts by URL.
 	documents map[string]any
 	// referenceByID is built when a URL matches the name of no reference.
-	referenceByID map[string]Reference
+	referenceByID map[string]format.Reference
 	// dropsInnerIDs is set after two subschemas claimed one id.
 	dropsInnerIDs bool
 	// refused is an error of loading a document, which the library's own error does not wrap.
@@ -198,7 +196,7 @@ func (l loader) Load(location string) (any, error) {
 
 // find returns the reference whose name is the URL or an end of it. The longest wins, so that id.json
 // is not taken for user/id.json. Failing that, the URL may be the id that a reference gives itself.
-func (l loader) find(location string) (found Reference, ok bool) {
+func (l loader) find(location string) (found format.Reference, ok bool) {
 	unescaped, err := url.PathUnescape(location)
 	if err != nil {
 		unescaped = location
@@ -225,8 +223,8 @@ func (l loader) find(location string) (found Reference, ok bool) {
 	return found, ok
 }
 
-func referencesByID(references []Reference) map[string]Reference {
-	byID := map[string]Reference{}
+func referencesByID(references []format.Reference) map[string]format.Reference {
+	byID := map[string]format.Reference{}
 	for _, r := range references {
 		document, err := unmarshal(r.Text)
 		if err != nil {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"kaas/registry/format"
 )
 
 // nameDraft leaves a schema to the default draft unless it names one that the library has.
@@ -97,7 +99,7 @@ func distinct(items []any) []any {
 func (c *Compiled) pinReference(target string) string {
 	name, _, _ := strings.Cut(target, "#")
 	parsed, err := url.Parse(name)
-	index := slices.IndexFunc(c.source.References, func(r Reference) bool { return r.Name == name })
+	index := slices.IndexFunc(c.source.References, func(r format.Reference) bool { return r.Name == name })
 	if err != nil || parsed.IsAbs() || name == "" || index < 0 {
 		return target
 	}

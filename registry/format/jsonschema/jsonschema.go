@@ -40,11 +40,10 @@ func Parse(in format.Input) (format.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	source := jsondialect.Source{Text: s.text, Patterns: checkPattern, Admit: newCensus}
+	source := jsondialect.Source{Text: s.text, References: in.References, Patterns: checkPattern, Admit: newCensus}
 	sources := sha256.New()
 	sources.Write([]byte(s.lookupKey))
 	for _, r := range in.References {
-		source.References = append(source.References, jsondialect.Reference(r))
 		sources.Write(fmt.Appendf(nil, "%q %d %s", r.Name, len(r.Text), r.Text))
 	}
 	sources.Sum(s.sources[:0])
