@@ -85,7 +85,7 @@ type frameClaim struct {
 }
 
 func newFrameMemory(share *budget.Share) *frameMemory {
-	m := &frameMemory{share: share, largestFrameBytes: share.MinimumBytes() / 6 * 5}
+	m := &frameMemory{share: share, largestFrameBytes: share.PlannedBytes() / 6 * 5}
 	for i := range m.lanes {
 		m.lanes[i].memory = m
 	}

@@ -63,13 +63,26 @@ func newPool(limitBytes int64) *pool {
 		workBytes:           portion(limitBytes, 40, 40),
 		heapBytes:           portion(limitBytes, limits.HeapPercent, limits.HeapPercent),
 		kernelBytes:         portion(limitBytes, 22, 22),
-		marginBytes:         portion(limitBytes, 7, 7),
+		marginBytes:         portion(limitBytes, 10, 7),
 		assuredRequestBytes: portion(limitBytes, 26, 20),
 	}
 }
 
 // limitOf returns how large a share may be while the others stay as they are.
 func (p *pool) limitOf(s *Share) int64 {
+	roomBytes := p.roomOf(s)
+	if planned := s.PlannedBytes(); roomBytes > planned {
+		loanBytes := (roomBytes - planned) * 100 / s.weightPercent.Load()
+		if s.borrowsHalf {
+			loanBytes /= 2
+		}
+		roomBytes = planned + loanBytes
+	}
+	return min(max(roomBytes, s.guaranteedBytes()), s.capBytes.Load())
+}
+
+// roomOf returns what the others and the kernel leave to a share. It can be negative.
+func (p *pool) roomOf(s *Share) int64 {
 	var claimedBytes int64
 	heldBytes := p.loopBytes.Load()
 	for _, other := range p.shares {
@@ -86,18 +99,18 @@ func (p *pool) limitOf(s *Share) int64 {
 			claimedBytes += other.claimedBytes()
 		}
 	}
-	roomBytes := min(p.stateBytes-claimedBytes, p.heapBytes-heldBytes)
 	if s.class == work {
-		roomBytes = min(p.workBytes, p.totalBytes-heldBytes-p.shortfallBytes())
+		return min(p.workBytes, p.totalBytes-heldBytes-p.shortfallBytes())
 	}
-	if planned := s.PlannedBytes(); roomBytes > planned {
-		loanBytes := (roomBytes - planned) * 100 / s.weightPercent.Load()
-		if s.borrowsHalf {
-			loanBytes /= 2
-		}
-		roomBytes = planned + loanBytes
-	}
-	return min(max(roomBytes, s.guaranteedBytes()), s.capBytes.Load())
+	return min(p.stateBytes-claimedBytes, p.heapBytes-heldBytes)
+}
+
+// yieldToKernel lowers the minimum of a share of work, by at most a half, while the kernel has the
+// memory that it was planned in. Thousands of full sockets leave nothing else that can give way.
+func (p *pool) yieldToKernel(s *Share) {
+	planned := s.PlannedBytes()
+	lackingBytes := max(planned-p.roomOf(s), 0)
+	s.minimumBytes.Store(planned - min(lackingBytes, p.kernelLoanBytes(), planned/2))
 }
 
 // awaitedBytes is what the share's work may take at any moment, whatever others have borrowed.
@@ -211,8 +224,11 @@ func (s *Share) OnLimitChange(changed func()) {
 }
 
 // Reclaim calls the owners of the shares whose limits have changed, and of caches that are above
-// theirs or keep something. One goroutine calls it regularly.
+// theirs or keep something. It also sets the minimum of Requests. One goroutine calls it regularly.
 func (b *Budget) Reclaim() {
+	if b.pool != nil {
+		b.pool.yieldToKernel(b.Requests)
+	}
 	const stepsPerShare = 64 // smaller changes are not worth a call
 	for _, s := range b.all {
 		changed := s.limitChanged.Load()
@@ -281,22 +297,14 @@ func (p *pool) kernelEstimateBytes() int64 {
 }
 
 // KernelLoanBytes returns by how much the heap's target must fall to leave the kernel its memory.
-// The target stays above what the shares hold, or the garbage collector would never rest.
 //
-// It does not follow a large item of background work, such as a page of the console. That is counted
-// by its worst case, and garbage would fill the difference.
+// The garbage collector never rests while the target is below what the shares hold, so they may have
+// half of the margin. More would let garbage fill what a burst has only been counted for.
 func (b *Budget) KernelLoanBytes() int64 {
 	if b.pool == nil {
 		return 0
 	}
 	p := b.pool
-	freeBytes := p.totalBytes
-	for _, s := range p.shares {
-		usedBytes := s.UsedBytes()
-		if s.class == background {
-			usedBytes = min(usedBytes, s.PlannedBytes())
-		}
-		freeBytes -= usedBytes
-	}
-	return max(min(p.shortfallBytes(), freeBytes), 0)
+	wantedBytes := p.shortfallBytes()
+	return max(min(wantedBytes, p.totalBytes-b.HeapBytes()), wantedBytes-p.marginBytes/2, 0)
 }

@@ -131,6 +131,23 @@ func TestLoansLeaveRoomForTheKernelAndTheRegistry(t *testing.T) {
 	}
 }
 
+func TestRequestsYieldToFullSockets(t *testing.T) {
+	t.Parallel()
+	b := crowded()
+	planned := b.Requests.PlannedBytes()
+	b.SetChargedSocketBytes(70 << 20)
+	b.Reclaim()
+	if got := b.Requests.LimitBytes(); got != planned-planned/2 {
+		t.Errorf("beside full sockets, requests have %d bytes of the planned %d", got, planned)
+	}
+	b.SetChargedSocketBytes(0)
+	b.Connections.Release(b.Connections.UsedBytes())
+	b.Reclaim()
+	if got := b.Requests.MinimumBytes(); got != planned {
+		t.Errorf("afterwards their minimum is %d bytes", got)
+	}
+}
+
 func TestStateLeavesRoomForTheRegistrysWork(t *testing.T) {
 	t.Parallel()
 	b := New(256 << 20)
@@ -141,17 +158,17 @@ func TestStateLeavesRoomForTheRegistrysWork(t *testing.T) {
 	}
 }
 
-func TestALargePageDoesNotRaiseTheHeapTarget(t *testing.T) {
+func TestABurstDoesNotRaiseTheHeapTargetIntoTheKernelsMemory(t *testing.T) {
 	t.Parallel()
 	b := crowded()
+	b.SetChargedSocketBytes(60 << 20)
 	fill(b.Requests)
 	fill(b.Responses)
-	fill(b.Console)
-	b.SetChargedSocketBytes(60 << 20)
-	before := b.KernelLoanBytes()
+	b.Schemas.TakeWork(24 << 20)
 	b.Console.Take(32 << 20)
-	if got := b.KernelLoanBytes(); got != before {
-		t.Errorf("the kernel gets %d bytes instead of %d", got, before)
+	targetBytes := b.pool.heapBytes - b.KernelLoanBytes()
+	if percent := (targetBytes + b.pool.kernelEstimateBytes()) * 100 / b.LimitBytes; percent > 92 {
+		t.Errorf("the heap and the kernel may take %d %% of the limit", percent)
 	}
 }
 
