@@ -10,7 +10,7 @@ func newCompactor(s *Store) *compaction.Compactor {
 			}
 		}
 	}
-	return compaction.New(s.options.Cleaner, jobs, s.memory.Cleaner, &s.counters.Totals)
+	return compaction.NewCompactor(s.options.Cleaner, jobs, s.memory.Cleaner, &s.counters.Totals)
 }
 
 // SetCleanerConfig changes the configuration of compaction while it runs, as far as Kafka's can be changed

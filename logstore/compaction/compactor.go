@@ -62,10 +62,10 @@ func (j *Job) Init(l *partition.Log) { j.log = l }
 // the log or has panicked on it.
 func (j *Job) Uncleanable() bool { return j.uncleanable.Load() }
 
-// New returns a compactor for the jobs that the iterator yields each time. Its rounds take their
+// NewCompactor returns a compactor for the jobs that the iterator yields each time. Its rounds take their
 // buffers from memory, and are counted in totals.
-func New(o Options, jobs iter.Seq[*Job], memory *budget.Share, totals *Totals) *Compactor {
-	o.SetDefaults()
+func NewCompactor(o Options, jobs iter.Seq[*Job], memory *budget.Share, totals *Totals) *Compactor {
+	o.setDefaults()
 	c := &Compactor{
 		jobs:     jobs,
 		memory:   memory,
@@ -98,7 +98,7 @@ func (c *Compactor) Wait() { c.threads.Wait() }
 
 // SetOptions changes all options except Disabled. A running round obeys only the new I/O rate.
 func (c *Compactor) SetOptions(o Options) {
-	o.SetDefaults()
+	o.setDefaults()
 	c.throttle.SetRate(o.IOMaxBytesPerSecond)
 	c.mu.Lock()
 	o.Disabled = c.options.Disabled
@@ -218,7 +218,7 @@ func (c *Compactor) CleanDirtiest() bool {
 	defer c.End(best)
 	limit := best.log.Config().MaxDecompressedBytes
 	err := best.contain(func() error { return c.Round(ctx, best, bestPlan) })
-	if Unreadable(err) {
+	if unreadable(err) {
 		best.uncleanable.Store(true)
 	}
 	if err == nil {

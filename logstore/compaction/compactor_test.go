@@ -20,7 +20,7 @@ func TestOnlyARecentlyCompactedLogWakesAThread(t *testing.T) {
 		"a backoff ago":      {clock.UpMs() - backoffMs, 0},
 		"within the backoff": {clock.UpMs() - backoffMs + 1, maxRolled},
 	} {
-		compactor := New(Options{BackoffMs: backoffMs}, nil, nil, nil)
+		compactor := NewCompactor(Options{BackoffMs: backoffMs}, nil, nil, nil)
 		var j Job
 		j.Init(log)
 		j.compactedMs.Store(c.compactedMs)

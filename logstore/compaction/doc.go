@@ -1,11 +1,13 @@
-// Package compaction keeps only the newest record of each key in compacted logs. Package cleaner
-// decides which records stay, and this package applies that to a log.
+// Package compaction keeps only the newest record of each key in compacted logs. It matches Kafka's
+// LogCleaner, LogCleanerManager and Cleaner.
 //
-// A [Compactor] has the threads. Each takes the log with the largest dirty ratio, and runs a round:
+// A [Compactor] has the threads. Each takes the log with the largest dirty ratio (plan.go), and runs
+// a round (round.go):
 //
 //  1. It takes a reference to each sealed segment below the last stable offset.
-//  2. It reads the dirty ones into a map from each key to its newest offset.
-//  3. It rewrites each group of consecutive segments into one file, named *.cleaned.
+//  2. It reads the dirty ones into a map from each key to its newest offset (offsetmap.go).
+//  3. It rewrites each group of consecutive segments into one file, named *.cleaned. cleaner.go
+//     decides which batches stay, records.go which records, and transactions.go which markers.
 //  4. In an edit, it puts that segment in the place of its group (swap.go).
 //  5. It records how far the log is clean.
 //

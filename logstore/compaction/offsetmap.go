@@ -2,12 +2,12 @@ package compaction
 
 import "math/bits"
 
-// SlotBytes is what a key costs in the map, whatever its length (SkimpyOffsetMap: 16 bytes of hash, 8 of offset).
+// SlotBytes is the memory of one key in the map: 16 bytes of hash and 8 of offset, as in Kafka's
+// SkimpyOffsetMap.
 const SlotBytes = 24
 
-// offsetMap holds the newest offset of each key, by a hash of the key: open addressing with linear probing over a fixed
-// number of slots. Two keys of one hash would be taken for the same one, and a record would be lost, so the hash is 128
-// bits of SHA-256, for which nobody can make such a pair.
+// offsetMap maps the hash of each key to its newest offset. It has a fixed number of slots and uses
+// linear probing. A collision of hashes would lose a record, so the hash is 128 bits of SHA-256.
 type offsetMap struct {
 	slots  []slot
 	limit  int   // keys that it takes
@@ -40,7 +40,8 @@ func (m *offsetMap) find(high, low uint64) *slot {
 	}
 }
 
-// put notes where a key stands; false: there is no room for another key. Keys come in the order of the log.
+// put records the offset of a key, and returns false if the map is full. Keys come in the order of
+// the log.
 func (m *offsetMap) put(x slot) bool {
 	s := m.find(x.high, x.low)
 	if s.next == 0 {
@@ -55,5 +56,5 @@ func (m *offsetMap) put(x slot) bool {
 	return true
 }
 
-// newest is the largest offset of the key, -1 when it is not in the map.
+// newest returns the largest offset of a key, or -1 if it is not in the map.
 func (m *offsetMap) newest(key slot) int64 { return m.find(key.high, key.low).next - 1 }

@@ -1,11 +1,5 @@
 package compaction
 
-import (
-	"errors"
-
-	"kaas/logstore/logfile"
-)
-
 // Options configure compaction. Zero values mean Kafka's defaults.
 type Options struct {
 	Disabled            bool    // log.cleaner.enable=false
@@ -17,8 +11,8 @@ type Options struct {
 	IOMaxBytesPerSecond float64 // log.cleaner.io.max.bytes.per.second; 0: no bound
 }
 
-// SetDefaults puts Kafka's defaults where nothing sensible stands.
-func (o *Options) SetDefaults() {
+// setDefaults replaces unset and invalid values by Kafka's defaults.
+func (o *Options) setDefaults() {
 	if o.Threads <= 0 {
 		o.Threads = 1
 	}
@@ -37,10 +31,27 @@ func (o *Options) SetDefaults() {
 	}
 }
 
-// Unreadable errors come back however often a log is read.
-func Unreadable(err error) bool {
-	return opaque(err) || errors.Is(err, logfile.ErrTorn) || errors.Is(err, ErrTooLarge)
-}
-
 // maxThreads bounds log.cleaner.threads. Each thread takes a stack and a part of the map's memory.
 const maxThreads = 256
+
+const (
+	// batchesBytes is for the batch that a round reads and the one that it writes, at the default
+	// max.message.bytes.
+	batchesBytes = 2 << 20
+	// leastRoundBytes is the least that a round gets, if there is so much. Threads take turns
+	// instead of running with less.
+	leastRoundBytes = 8 << 20
+	// batchKeysPart is the size of the map divided by that of cleaner.batchKeys.
+	batchKeysPart = 16
+)
+
+// fitMemory sizes the map and the buffers so that all threads together stay within limitBytes. It
+// returns the memory that this round takes.
+func (r *cleaner) fitMemory(o Options, limitBytes int64) (bytes int64) {
+	threads := int64(o.Threads)
+	allowed := min(max(limitBytes/threads, leastRoundBytes), limitBytes)
+	r.bufferBytes = int(max(min(int64(o.IOBufferBytes)/threads/2, allowed/16), 4096))
+	buffers := min(2*int64(r.bufferBytes)+batchesBytes, allowed/2)
+	r.mapBytes = min(o.DedupeBufferBytes/threads, (allowed-buffers)/(batchKeysPart+1)*batchKeysPart)
+	return buffers + r.mapBytes + r.mapBytes/batchKeysPart
+}

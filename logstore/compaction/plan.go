@@ -13,6 +13,15 @@ import (
 var ErrRemoteSegments = errors.New("it has remote segments; delete them with " +
 	"remote.storage.enable=false and remote.log.delete.on.disable=true")
 
+// Plan is what a round would clean.
+type Plan struct {
+	FirstDirtyOffset  int64   // everything below was cleaned
+	UncleanableOffset int64   // base offset of the first segment that may not be touched
+	CleanableBytes    int64   // between the two
+	DirtyRatio        float64 // cleanable bytes as a share of all up to UncleanableOffset
+	Due               bool    // worth a round now
+}
+
 // Plan says what a round of j would do. ok is false if none can begin now.
 func (c *Compactor) Plan(j *Job) (plan Plan, ok bool) {
 	l := j.log
@@ -31,11 +40,8 @@ func (c *Compactor) Plan(j *Job) (plan Plan, ok bool) {
 	if !idle || hasRemote {
 		return plan, false
 	}
-	err := j.contain(func() error {
-		described, err := describe(l, config, list)
-		if err == nil {
-			plan = described.Plan()
-		}
+	err := j.contain(func() (err error) {
+		plan, err = planRound(l, config, list)
 		return err
 	})
 	if err != nil {
@@ -47,37 +53,69 @@ func (c *Compactor) Plan(j *Job) (plan Plan, ok bool) {
 	return plan, true
 }
 
-// describe looks up the times of segments only where a lag is configured.
-func describe(l *partition.Log, config *partition.Config, list *segment.List) (Log, error) {
+// planRound matches Kafka's LogCleanerManager.cleanableOffsets and grabFilthiestCompactedLog.
+func planRound(l *partition.Log, config *partition.Config, list *segment.List) (Plan, error) {
 	if l.Synced() < list.Active().BaseOffset {
 		l.Files().Sync() // a relaxed flush policy, or the journal, may leave that undone for long
 	}
-	described := Log{
-		LogStartOffset:         l.LogStartOffset(),
-		StableOffset:           min(l.LastStableOffset(), l.Synced()),
-		CleanedTo:              l.Progress.CleanedTo.Load(),
-		NowMs:                  l.Env.NowMs(),
-		MinCompactionLagMs:     config.MinCompactionLagMs,
-		MaxCompactionLagMs:     config.MaxCompactionLagMs,
-		MinCleanableDirtyRatio: config.MinCleanableDirtyRatio,
+	logStart, stable := l.LogStartOffset(), min(l.LastStableOffset(), l.Synced())
+	cleanedTo, nowMs := l.Progress.CleanedTo.Load(), l.Env.NowMs()
+	segments, err := summarize(l, config, list, cleanedTo, nowMs)
+	if err != nil || len(segments) == 0 { // a log that was closed meanwhile has no segments
+		return Plan{}, err
 	}
+	active := segments[len(segments)-1]
+	p := Plan{FirstDirtyOffset: max(cleanedTo, logStart), UncleanableOffset: active.baseOffset}
+	if p.FirstDirtyOffset > active.endOffset {
+		p.FirstDirtyOffset = logStart // the log was truncated, so the checkpoint does not apply
+	}
+	overdue, cleanBytes := false, int64(0)
+	for _, s := range segments[:len(segments)-1] {
+		dirty := s.endOffset > p.FirstDirtyOffset
+		tooNew := config.MinCompactionLagMs > 0 && s.newestMs > nowMs-config.MinCompactionLagMs
+		if s.endOffset > stable || dirty && tooNew {
+			p.UncleanableOffset = s.baseOffset
+			break
+		}
+		if !dirty {
+			cleanBytes += s.sizeBytes
+			continue
+		}
+		p.CleanableBytes += s.sizeBytes
+		overdue = overdue || s.firstMs > 0 && s.firstMs < nowMs-config.MaxCompactionLagMs
+	}
+	if p.CleanableBytes > 0 {
+		p.DirtyRatio = float64(p.CleanableBytes) / float64(cleanBytes+p.CleanableBytes)
+		p.Due = overdue || p.DirtyRatio > config.MinCleanableDirtyRatio
+	}
+	return p, nil
+}
+
+// segmentSummary is what a plan needs of one segment. A timestamp that was not looked up is -1.
+type segmentSummary struct {
+	baseOffset, endOffset, sizeBytes int64
+	firstMs, newestMs                int64 // the largest timestamps of its first batch and of all
+}
+
+// summarize looks up the timestamps of segments only where a lag is configured.
+func summarize(l *partition.Log, config *partition.Config, list *segment.List,
+	cleanedTo, nowMs int64) (segments []segmentSummary, err error) {
 	hasLag := config.MinCompactionLagMs > 0 || config.MaxCompactionLagMs < math.MaxInt64
 	for g := range l.Reader().Segments(list.All[0].BaseOffset) {
-		s := Segment{
-			BaseOffset:       g.BaseOffset,
-			EndOffset:        g.EndOffset.Load(),
-			SizeBytes:        g.SizeBytes.Load(),
-			FirstTimestampMs: -1,
-			MaxTimestampMs:   -1,
+		s := segmentSummary{
+			baseOffset: g.BaseOffset,
+			endOffset:  g.EndOffset.Load(),
+			sizeBytes:  g.SizeBytes.Load(),
+			firstMs:    -1,
+			newestMs:   -1,
 		}
-		if hasLag && g.Sealed.Load() && s.EndOffset > described.CleanedTo {
-			firstMs, newestMs, err := l.Reader().Times(g, described.NowMs-config.MinCompactionLagMs)
+		if hasLag && g.Sealed.Load() && s.endOffset > cleanedTo {
+			s.firstMs, s.newestMs, err = l.Reader().Times(g, nowMs-config.MinCompactionLagMs)
 			if err != nil {
-				return described, err
+				return nil, err
 			}
-			s.FirstTimestampMs, s.MaxTimestampMs = firstMs, newestMs
 		}
-		described.Segments = append(described.Segments, s)
+		segments = append(segments, s)
 	}
-	return described, nil
+	return segments, nil
 }

@@ -8,15 +8,14 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/limits"
+	"kaas/logstore/logfile"
 )
 
 const (
-	// cleanerTurnBytes is what it works on before it looks at the clock: some 10 µs.
-	cleanerTurnBytes = 16 << 10
-	// cleanerGrowthRatio and cleanerGrowthBytes bound a batch that the cleaner compresses again, as
+	// growthRatio and growthBytes bound a batch that the cleaner compresses again, as
 	// a multiple of its size plus a constant. One that would be larger is kept as it is.
-	cleanerGrowthRatio = 3
-	cleanerGrowthBytes = 8 << 20
+	growthRatio = 3
+	growthBytes = 8 << 20
 )
 
 // keyScanner walks over the records of a batch and hashes their keys, without holding either.
@@ -45,13 +44,13 @@ func (s *keyScanner) slot() slot {
 	return slot{binary.BigEndian.Uint64(sum), binary.BigEndian.Uint64(sum[8:]), s.Offset + 1}
 }
 
-func (r *Round) bounds() batch.Bounds { return batch.Bounds{MaxRecordBytes: r.MaxRecordBytes} }
+func (r *cleaner) bounds() batch.Bounds { return batch.Bounds{MaxRecordBytes: r.maxRecordBytes} }
 
-// mapBatch puts the keys of a batch into the map. A batch that can't be read adds none: nobody knows
-// what consumers get of it, so no other record goes because of one in it.
-func (r *Round) mapBatch(v batch.View, from int64) (full bool, err error) {
+// mapBatch puts the keys of a batch into the map. An undecodable batch adds none. Consumers may not
+// get its records, so they must not replace others.
+func (r *cleaner) mapBatch(v batch.View, from int64) (full bool, err error) {
 	r.batchKeys = r.batchKeys[:0]
-	direct := int64(v.RecordCount()) > min(limits.CleanerBatchKeys, r.DedupeBytes/batchKeysPart/SlotBytes)
+	direct := int64(v.RecordCount()) > min(limits.CleanerBatchKeys, r.mapBytes/batchKeysPart/SlotBytes)
 	if direct {
 		_, err = v.Summarize(r.bounds())
 	}
@@ -60,7 +59,7 @@ func (r *Round) mapBatch(v batch.View, from int64) (full bool, err error) {
 		s.open(v, r.bounds())
 		defer s.Close()
 		for !full && s.next() {
-			r.turn.worked(s.SizeBytes)
+			r.yielder.worked(s.SizeBytes)
 			switch {
 			case s.KeyBytes < 0 || s.Offset < from:
 			case direct:
@@ -71,26 +70,26 @@ func (r *Round) mapBatch(v batch.View, from int64) (full bool, err error) {
 		}
 		err = s.Err()
 	}
-	r.turn.worked(cleanerTurnBytes)
-	if opaque(err) {
+	r.yielder.worked(yieldCheckBytes)
+	if undecodable(err) {
 		return false, nil
 	}
 	for i := 0; i < len(r.batchKeys) && err == nil && !full; i++ {
-		r.turn.worked(0)
+		r.yielder.worked(0)
 		full = !r.keys.put(r.batchKeys[i])
 	}
 	return full, err
 }
 
 // selectRecords notes in r.kept which records of the batch stay, one bit each.
-func (r *Round) selectRecords(v batch.View) (kept int32, tombstones bool, err error) {
+func (r *cleaner) selectRecords(v batch.View) (kept int32, tombstones bool, err error) {
 	s := &r.scanner
 	s.open(v, r.bounds())
 	defer s.Close()
 	r.kept = r.kept[:0]
 	for index := 0; s.next(); index++ {
-		r.turn.worked(s.SizeBytes)
-		r.Stats.RecordsRead++
+		r.yielder.worked(s.SizeBytes)
+		r.stats.recordsRead++
 		if index%64 == 0 {
 			r.kept = append(r.kept, 0)
 		}
@@ -99,17 +98,17 @@ func (r *Round) selectRecords(v batch.View) (kept int32, tombstones bool, err er
 			kept, tombstones = kept+1, tombstones || s.ValueBytes < 0
 		}
 	}
-	r.turn.worked(cleanerTurnBytes)
+	r.yielder.worked(yieldCheckBytes)
 	return kept, tombstones, s.Err()
 }
 
-// keep is Cleaner.shouldRetainRecord.
-func (r *Round) keep(v batch.View, x *keyScanner) bool {
+// keep matches Kafka's Cleaner.shouldRetainRecord.
+func (r *cleaner) keep(v batch.View, x *keyScanner) bool {
 	if x.Offset > r.keys.latest {
 		return true
 	}
 	if x.KeyBytes < 0 {
-		r.Stats.RecordsWithoutKey++
+		r.stats.recordsWithoutKey++
 		return false
 	}
 	if x.Offset < r.keys.newest(x.slot()) {
@@ -118,33 +117,33 @@ func (r *Round) keep(v batch.View, x *keyScanner) bool {
 	if x.ValueBytes >= 0 || r.keepsTombstones {
 		return true
 	}
-	if horizon, ok := v.DeleteHorizonMs(); ok && r.NowMs >= horizon {
+	if horizon, ok := v.DeleteHorizonMs(); ok && r.nowMs >= horizon {
 		return false
 	}
 	return true
 }
 
 // rewrite appends the batch to out with the selected records. A negative horizonMs sets no delete horizon.
-func (r *Round) rewrite(v batch.View, horizonMs int64) error {
+func (r *cleaner) rewrite(v batch.View, horizonMs int64) error {
 	out, err := v.Rewrite(r.out, batch.Rewrite{
 		Encoding: v.Compression().Encoding(), Bounds: r.bounds(), SetHorizon: horizonMs >= 0, HorizonMs: horizonMs,
-		MaxBytes: cleanerGrowthRatio*len(v) + cleanerGrowthBytes,
+		MaxBytes: growthRatio*len(v) + growthBytes,
 		Keep: func(index int) bool {
-			r.turn.worked(0)
+			r.yielder.worked(0)
 			return r.kept[index/64]>>(index%64)&1 != 0
 		},
 	})
-	r.turn.worked(cleanerTurnBytes)
+	r.yielder.worked(yieldCheckBytes)
 	if err == nil {
 		r.out = out
 	}
 	return err
 }
 
-// keepOpaque keeps a batch as it is whose records can't be read although its checksum holds. It was stored without
-// validation (docs/dev/storage.md), and one such batch must not keep a log from being compacted.
-func (r *Round) keepOpaque(v batch.View, err error) (same bool, _ error) {
-	if !opaque(err) {
+// keepUndecodable copies a batch whose checksum holds but whose records cannot be decoded. It was
+// stored without validation, and must not keep the rest of the log from being compacted.
+func (r *cleaner) keepUndecodable(v batch.View, err error) (same bool, _ error) {
+	if !undecodable(err) {
 		return false, err
 	}
 	// Consumers can read a batch that is only too large. Without a later tombstone, a deleted value in it would be valid again.
@@ -153,10 +152,15 @@ func (r *Round) keepOpaque(v batch.View, err error) (same bool, _ error) {
 	return true, nil
 }
 
-func opaque(err error) bool {
+func undecodable(err error) bool {
 	return errors.Is(err, batch.ErrCorrupt) || errors.Is(err, batch.ErrShort) || errors.Is(err, batch.ErrCompression) || tooLarge(err)
 }
 
 func tooLarge(err error) bool {
 	return errors.Is(err, batch.ErrTooLarge) || errors.Is(err, batch.ErrOutputTooLarge)
+}
+
+// unreadable reports whether an error would recur each time that the log is read.
+func unreadable(err error) bool {
+	return undecodable(err) || errors.Is(err, logfile.ErrTorn) || errors.Is(err, errTooLarge)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"kaas/internal/contain"
@@ -19,8 +20,8 @@ import (
 // Round carries out a plan, between Begin and End. It matches Kafka's Cleaner.doClean.
 func (c *Compactor) Round(ctx context.Context, j *Job, plan Plan) (err error) {
 	l, o := j.log, c.Options()
-	r := Round{LoadFactor: o.LoadFactor, Throttle: c.throttle, Aborted: abortedOf{l.Reader()}}
-	roundBytes := r.Size(o, c.memory.LimitBytes())
+	r := cleaner{reader: l.Reader(), loadFactor: o.LoadFactor, throttle: c.throttle}
+	roundBytes := r.fitMemory(o, c.memory.LimitBytes())
 	if err := c.memory.Wait(ctx, roundBytes); err != nil {
 		return err
 	}
@@ -30,8 +31,8 @@ func (c *Compactor) Round(ctx context.Context, j *Job, plan Plan) (err error) {
 		return err
 	}
 	config := l.Config()
-	r.Producers = l.Producers().LastBatches()
-	held, sources, err := holdCleanable(l, plan)
+	r.lastBatches = l.Producers().LastBatches()
+	held, dirtyAt, err := holdCleanable(l, plan)
 	defer func() {
 		for _, g := range held {
 			g.Release()
@@ -40,19 +41,22 @@ func (c *Compactor) Round(ctx context.Context, j *Job, plan Plan) (err error) {
 	if err != nil {
 		return err
 	}
-	inspect := inspectLastRead(ctx, l, held, sources)
-	defer func() { inspect(err) }()
-	r.NowMs = l.Env.NowMs()
-	r.DeleteRetentionMs = config.DeleteRetentionMs
-	r.MaxRecordBytes = config.MaxDecompressedBytes
-	defer func() { c.totals.Add(&r.Stats, err != nil) }()
+	defer func() {
+		if g := r.lastRead; g != nil && unreadable(err) { // consumers must not get the bad batch
+			scrub.Inspect(ctx, l, g.BaseOffset, g.EndOffset.Load())
+		}
+	}()
+	r.nowMs = l.Env.NowMs()
+	r.deleteRetentionMs = config.DeleteRetentionMs
+	r.maxRecordBytes = config.MaxDecompressedBytes
+	defer func() { c.totals.add(&r.stats, err != nil) }()
 
-	dirty := sources
-	for len(dirty) > 0 && dirty[0].EndOffset <= plan.FirstDirtyOffset {
+	dirty := held
+	for len(dirty) > 0 && dirty[0].EndOffset.Load() <= plan.FirstDirtyOffset {
 		dirty = dirty[1:]
 	}
 	contain.Point("offset map", l.Topic)
-	end, err := r.BuildMap(ctx, dirty, plan.FirstDirtyOffset, nil)
+	end, err := r.buildMap(ctx, dirty, plan.FirstDirtyOffset, dirtyAt)
 	if err != nil {
 		return err
 	}
@@ -61,12 +65,10 @@ func (c *Compactor) Round(ctx context.Context, j *Job, plan Plan) (err error) {
 	if err != nil {
 		return err
 	}
-	at := 0
-	for _, n := range groups {
-		if err := j.cleanGroup(ctx, &r, held[at:at+n], sources[at:at+n]); err != nil {
+	for _, group := range groups {
+		if err := j.cleanGroup(ctx, &r, group); err != nil {
 			return err
 		}
-		at += n
 	}
 
 	if j.goal.Load() <= plan.FirstDirtyOffset {
@@ -76,25 +78,16 @@ func (c *Compactor) Round(ctx context.Context, j *Job, plan Plan) (err error) {
 	if err := l.Env.WriteOffsets(l.Dir(), nil); err != nil {
 		return fmt.Errorf("%s: %w", layout.CleanedToName, err)
 	}
-	s := &r.Stats
-	l.Logger().Info("log compacted", "from", plan.FirstDirtyOffset, "to", end, "keys", s.Keys,
-		"recordsRead", s.RecordsRead, "recordsKept", s.RecordsKept, "recordsWithoutKey", s.RecordsWithoutKey,
-		"bytesRead", s.BytesRead, "bytesWritten", s.BytesWritten, "took", time.Since(started))
+	s := &r.stats
+	l.Logger().Info("log compacted", "from", plan.FirstDirtyOffset, "to", end, "keys", s.keys,
+		"recordsRead", s.recordsRead, "recordsKept", s.recordsKept, "recordsWithoutKey", s.recordsWithoutKey,
+		"bytesRead", s.bytesRead, "bytesWritten", s.bytesWritten, "took", time.Since(started))
 	return nil
 }
 
-// abortedOf gives a round the aborted transactions of its log.
-type abortedOf struct{ reader partition.Reader }
-
-func (a abortedOf) AbortedTransactions(from, to int64,
-	into []index.AbortedTxn) ([]index.AbortedTxn, error) {
-	return a.reader.Aborted(nil, from, to, into)
-}
-
 // holdCleanable takes references to the segments that a round may touch, oldest first. The caller
-// releases held, also after an error.
-func holdCleanable(l *partition.Log,
-	plan Plan) (held []*segment.Segment, sources []Source, err error) {
+// releases held, also after an error. dirtyAt is where the dirty part begins in its first segment.
+func holdCleanable(l *partition.Log, plan Plan) (held []*segment.Segment, dirtyAt int64, err error) {
 	edit := l.BeginEditAnyway() // an idle segment could otherwise be replaced before it is held
 	defer edit.End()
 	for _, g := range l.Segments().All {
@@ -102,28 +95,25 @@ func holdCleanable(l *partition.Log,
 			break
 		}
 		if !g.Acquire() {
-			return held, nil, l.Wrap(partition.ErrClosed)
+			return held, 0, l.Wrap(partition.ErrClosed)
 		}
 		held = append(held, g)
-		source := Source{
-			Open:      g.OpenAgain,
-			Name:      g.Path(layout.LogSuffix),
-			SizeBytes: g.SizeBytes.Load(),
-			EndOffset: g.EndOffset.Load(),
-		}
-		if source.EndOffset > plan.FirstDirtyOffset && g.BaseOffset < plan.FirstDirtyOffset {
-			if source.StartAt, err = g.Locate(plan.FirstDirtyOffset); err != nil {
-				return held, nil, err
+		if g.BaseOffset < plan.FirstDirtyOffset && plan.FirstDirtyOffset < g.EndOffset.Load() {
+			if dirtyAt, err = g.Locate(plan.FirstDirtyOffset); err != nil {
+				return held, 0, err
 			}
 		}
-		sources = append(sources, source)
 	}
-	return held, sources, nil
+	return held, dirtyAt, nil
 }
 
-// groupBelow returns the lengths of the groups that become one segment each, in a round up to end.
-func groupBelow(held []*segment.Segment, end int64, c *partition.Config, maxAborted int64) ([]int, error) {
-	var planned []Segment
+// groupBelow divides the segments below end into groups that become one segment each, as Kafka's
+// Cleaner.groupSegmentsBySize does. It also bounds the aborted transactions of a group, which are in
+// memory together.
+func groupBelow(held []*segment.Segment, end int64, c *partition.Config,
+	maxAborted int64) (groups [][]*segment.Segment, err error) {
+	maxIndexBytes := int64(max(c.SegmentIndexBytes, 16))
+	var baseOffset, sizeBytes, indexBytes, abortedCount int64 // of the last group
 	for _, g := range held {
 		if g.BaseOffset >= end {
 			break
@@ -132,21 +122,24 @@ func groupBelow(held []*segment.Segment, end int64, c *partition.Config, maxAbor
 		if err != nil {
 			return nil, partition.StorageError(err)
 		}
-		planned = append(planned, Segment{
-			BaseOffset: g.BaseOffset,
-			EndOffset:  g.EndOffset.Load(),
-			SizeBytes:  g.SizeBytes.Load(),
-			IndexBytes: g.IndexBytes(),
-			Aborted:    int64(len(aborted)),
-		})
+		fits := sizeBytes+g.SizeBytes.Load() <= int64(c.SegmentBytes) &&
+			indexBytes+g.IndexBytes() <= maxIndexBytes &&
+			abortedCount+int64(len(aborted)) <= maxAborted &&
+			g.EndOffset.Load()-1-baseOffset <= math.MaxInt32
+		if len(groups) == 0 || !fits {
+			groups = append(groups, nil)
+			baseOffset, sizeBytes, indexBytes, abortedCount = g.BaseOffset, 0, 0, 0
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], g)
+		sizeBytes += g.SizeBytes.Load()
+		indexBytes += g.IndexBytes()
+		abortedCount += int64(len(aborted))
 	}
-	maxIndexBytes := int64(max(c.SegmentIndexBytes, 16))
-	return Group(planned, int64(c.SegmentBytes), maxIndexBytes, maxAborted), nil
+	return groups, nil
 }
 
 // cleanGroup writes what is left of a group as one segment, and puts that in the group's place.
-func (j *Job) cleanGroup(ctx context.Context, r *Round, group []*segment.Segment,
-	sources []Source) error {
+func (j *Job) cleanGroup(ctx context.Context, r *cleaner, group []*segment.Segment) error {
 	l := j.log
 	g := segment.New(l.Env.Segments, l.Path(), group[0].BaseOffset)
 	f, err := l.Env.FS.OpenFile(g.Path(layout.LogSuffix)+layout.CleanedSuffix, vfs.Create|vfs.Truncate)
@@ -154,11 +147,11 @@ func (j *Job) cleanGroup(ctx context.Context, r *Round, group []*segment.Segment
 		return err
 	}
 	g.SetFile(f)
-	out := Output{Cleaned: segment.Cleaned{File: f}, BaseOffset: g.BaseOffset}
-	out.IndexInterval = l.Env.Memory.IndexIntervalBytes(l.Config(), partition.SizeOf(group))
+	intervalBytes := l.Env.Memory.IndexIntervalBytes(l.Config(), partition.SizeOf(group))
+	out := output{Cleaned: segment.Cleaned{File: f}, builder: index.NewBuilder(g.BaseOffset, intervalBytes)}
 	changed := false // g is complete, and differs from the group
 	err = j.contain(func() error {
-		if err := r.Clean(ctx, sources, nil, &out); err != nil || len(group) == 1 && !out.Changed {
+		if err := r.clean(ctx, group, &out); err != nil || len(group) == 1 && !out.changed {
 			return err
 		}
 		if err := g.WriteCleaned(&out.Cleaned); err != nil {
@@ -177,21 +170,4 @@ func (j *Job) cleanGroup(ctx context.Context, r *Round, group []*segment.Segment
 	}
 	g.Release()
 	return errors.Join(err, recovery.RemoveSegment(l.Env.FS, l.Path(), g.BaseOffset, layout.CleanedSuffix))
-}
-
-// inspectLastRead returns a function for the result of a round. If a batch could not be read, it has
-// the segment scrubbed that the round has opened last, so that consumers do not get that batch.
-func inspectLastRead(ctx context.Context, l *partition.Log, held []*segment.Segment, sources []Source) func(error) {
-	var last *segment.Segment
-	for i, g := range held {
-		sources[i].Open = func() (vfs.File, error) {
-			last = g
-			return g.OpenAgain()
-		}
-	}
-	return func(err error) {
-		if last != nil && Unreadable(err) {
-			scrub.Inspect(ctx, l, last.BaseOffset, last.EndOffset.Load())
-		}
-	}
 }

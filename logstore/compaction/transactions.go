@@ -5,57 +5,49 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/logstore/index"
+	"kaas/logstore/partition"
 	"kaas/logstore/producer"
 )
 
-// transactions follows the transactions of a log in the order of its batches (CleanedTransactionMetadata). Records of an
-// aborted one may go at once. A marker may go, after its delete horizon, when no batch of its transaction was seen; until
-// then the aborted-transaction index keeps its entry, because a reader may hold batches from before this round.
+// transactions follows the transactions of a log in the order of its batches, like Kafka's
+// CleanedTransactionMetadata. The records of an aborted one are dropped at once. A marker is
+// dropped after its delete horizon, if no batch of its transaction was seen. Until then the
+// transaction index keeps its entry, because a reader may hold batches from before this round.
 type transactions struct {
-	pending   []index.AbortedTxn // by first offset; not reached yet
-	aborted   map[int64]*ongoing // by producer id
-	committed map[int64]bool     // producers with a transaction that is not aborted, of which a batch was seen
-	kept      []index.AbortedTxn // entries of the new transaction index
+	pending   []index.AbortedTxn    // by first offset; not reached yet
+	aborted   map[int64]*abortedTxn // by producer id
+	committed map[int64]bool        // producers with a transaction that is not aborted, of which a batch was seen
+	kept      []index.AbortedTxn    // entries of the new transaction index
 
-	log      AbortedLog // nil: add is told of all
-	loadedTo int64      // pending is complete below this offset
-}
-
-// AbortedLog finds the aborted transactions that overlap the offsets [from, to).
-type AbortedLog interface {
-	AbortedTransactions(from, to int64, into []index.AbortedTxn) ([]index.AbortedTxn, error)
+	reader   partition.Reader
+	loadedTo int64 // pending is complete below this offset
 }
 
 // abortedWindowOffsets bounds the aborted transactions in memory, beside those that were open at once.
 const abortedWindowOffsets = 4096
 
-type ongoing struct {
+type abortedTxn struct {
 	entry index.AbortedTxn
 	seen  bool
 }
 
-func newTransactions(log AbortedLog) *transactions {
-	return &transactions{log: log, aborted: map[int64]*ongoing{}, committed: map[int64]bool{}}
-}
-
-func (t *transactions) add(entries []index.AbortedTxn) {
-	t.pending = append(t.pending, entries...)
-	sort.Slice(t.pending, func(i, j int) bool { return t.pending[i].FirstOffset < t.pending[j].FirstOffset })
+func newTransactions(reader partition.Reader) *transactions {
+	return &transactions{reader: reader, aborted: map[int64]*abortedTxn{}, committed: map[int64]bool{}}
 }
 
 // load must precede data and control. A transaction that spans two windows is loaded twice, and
 // reach ignores it the second time.
 func (t *transactions) load(v batch.View) error {
 	offset := v.LastOffset()
-	if t.log == nil || offset < t.loadedTo || !v.IsTransactional() && !v.IsControl() {
+	if offset < t.loadedTo || !v.IsTransactional() && !v.IsControl() {
 		return nil
 	}
-	entries, err := t.log.AbortedTransactions(offset, offset+abortedWindowOffsets, nil)
+	entries, err := t.reader.Aborted(nil, offset, offset+abortedWindowOffsets, nil)
 	if err != nil {
 		return err
 	}
-	t.pending = nil
-	t.add(entries)
+	sort.Slice(entries, func(i, j int) bool { return entries[i].FirstOffset < entries[j].FirstOffset })
+	t.pending = entries
 	t.loadedTo = offset + abortedWindowOffsets
 	return nil
 }
@@ -65,12 +57,12 @@ func (t *transactions) reach(offset int64) {
 		entry := t.pending[0]
 		t.pending = t.pending[1:]
 		if t.aborted[entry.ProducerID] == nil {
-			t.aborted[entry.ProducerID] = &ongoing{entry: entry}
+			t.aborted[entry.ProducerID] = &abortedTxn{entry: entry}
 		}
 	}
 }
 
-// data says whether the records of a batch may go because its transaction was aborted.
+// data notes a batch of records, and reports whether its transaction was aborted.
 func (t *transactions) data(v batch.View) bool {
 	t.reach(v.LastOffset())
 	if !v.IsTransactional() {
@@ -84,7 +76,7 @@ func (t *transactions) data(v batch.View) bool {
 	return false
 }
 
-// control says whether a control batch is of no use any more.
+// control notes a control batch, and reports whether it is obsolete.
 func (t *transactions) control(v batch.View) (bool, error) {
 	t.reach(v.LastOffset())
 	m, err := producer.ParseMarker(v)

@@ -3,12 +3,15 @@ package compaction
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"kaas/codec/batch"
 	"kaas/internal/vfs"
+	"kaas/logstore/index"
+	"kaas/logstore/layout"
 	"kaas/logstore/segment"
 )
 
@@ -27,7 +30,7 @@ func TestTurn(t *testing.T) {
 		var offers int
 		var begun, longest time.Duration
 		at := func() time.Duration { return now.Sub(time.Time{}) }
-		x := turn{now: func() time.Time { return now }}
+		x := yielder{now: func() time.Time { return now }}
 		x.offer = func() {
 			offers++
 			longest, begun = max(longest, at()-begun), at()
@@ -36,11 +39,11 @@ func TestTurn(t *testing.T) {
 			now = now.Add(tc.cost)
 			x.worked(tc.step)
 		}
-		between := max(tc.cost, time.Duration(cleanerTurnBytes/(tc.step+cleanerRecordWorkBytes)+1)*tc.cost) // two looks at the clock
-		if longest >= cleanerTurn+between {
+		between := max(tc.cost, time.Duration(yieldCheckBytes/(tc.step+recordWorkBytes)+1)*tc.cost) // two looks at the clock
+		if longest >= yieldInterval+between {
 			t.Errorf("%s: a turn of %v", tc.what, longest)
 		}
-		if most := int(100*time.Millisecond/cleanerTurn) + 1; offers > most {
+		if most := int(100*time.Millisecond/yieldInterval) + 1; offers > most {
 			t.Errorf("%s: %d offers in 100 ms, not more than %d are needed", tc.what, offers, most)
 		}
 	}
@@ -74,24 +77,25 @@ func TestRoundGivesWay(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := write("/d/log", log).Close(); err != nil {
+	env := segment.NewEnv(fsys, slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters))
+	g := segment.New(env, "/d", 0)
+	if err := write(g.Path(layout.LogSuffix), log).Close(); err != nil {
 		t.Fatal(err)
 	}
-	source := []Source{{
-		Open: func() (vfs.File, error) { return fsys.OpenFile("/d/log", vfs.ReadOnly) },
-		Name: "/d/log", SizeBytes: int64(len(log)), EndOffset: batches * records,
-	}}
+	g.SizeBytes.Store(int64(len(log)))
+	g.EndOffset.Store(batches * records)
+	source := []*segment.Segment{g}
 	clean := func(step time.Duration) (written string, ofMap, ofClean int) {
 		var now time.Time
 		offers := 0
-		r := Round{NowMs: 1, DeleteRetentionMs: 1, LoadFactor: 0.9, DedupeBytes: 1 << 20, BufferBytes: 64 << 10}
-		r.turn = turn{now: func() time.Time { now = now.Add(step); return now }, offer: func() { offers++ }}
-		if _, err := r.BuildMap(context.Background(), source, 0, nil); err != nil {
+		r := cleaner{nowMs: 1, deleteRetentionMs: 1, loadFactor: 0.9, mapBytes: 1 << 20, bufferBytes: 64 << 10}
+		r.yielder = yielder{now: func() time.Time { now = now.Add(step); return now }, offer: func() { offers++ }}
+		if _, err := r.buildMap(context.Background(), source, 0, 0); err != nil {
 			t.Fatal(err)
 		}
 		ofMap = offers
-		o := Output{Cleaned: segment.Cleaned{File: write("/d/out", nil)}, IndexInterval: 4096}
-		if err := r.Clean(context.Background(), source, nil, &o); err != nil {
+		o := output{Cleaned: segment.Cleaned{File: write("/d/out", nil)}, builder: index.NewBuilder(0, 4096)}
+		if err := r.clean(context.Background(), source, &o); err != nil {
 			t.Fatal(err)
 		}
 		b := make([]byte, o.SizeBytes)
@@ -104,12 +108,12 @@ func TestRoundGivesWay(t *testing.T) {
 	if none+still > 1 { // the first turn began at the beginning of time
 		t.Errorf("%d and %d offers while no time passes", none, still)
 	}
-	got, ofMap, ofClean := clean(cleanerTurn)
+	got, ofMap, ofClean := clean(yieldInterval)
 	if got != want || recordsOfFirst(got) != records {
 		t.Errorf("%d bytes, %d records in the last batch; %d bytes without a clock, want %d records", len(got), recordsOfFirst(got), len(want), records)
 	}
-	// Every cleanerTurnBytes of records, at least.
-	if least := batches * records * 1000 / cleanerTurnBytes; ofMap < least || ofClean < least {
+	// Every yieldCheckBytes of records, at least.
+	if least := batches * records * 1000 / yieldCheckBytes; ofMap < least || ofClean < least {
 		t.Errorf("%d offers while the map was built, %d while the log was cleaned; want %d at least", ofMap, ofClean, least)
 	}
 }
