@@ -64,7 +64,7 @@ func exploreFullStart(interrupt, makeSpace func(*fullVolume)) func(*testing.T, *
 		}
 		commits := v.h.s.dirs[0].Commits
 		testutil.Eventually(t, func() error {
-			if commits.Status().State == commit.Off {
+			if commits.Status().State == commit.JournalOff {
 				return errors.New("the old journal is still kept")
 			}
 			return nil
@@ -74,7 +74,7 @@ func exploreFullStart(interrupt, makeSpace func(*fullVolume)) func(*testing.T, *
 		blocks := commits.Status().LastBlock
 		v.single.produce(1)
 		v.rolled.produce(1)
-		if status := commits.Status(); status.State != commit.Ready || status.LastBlock == blocks {
+		if status := commits.Status(); status.State != commit.JournalReady || status.LastBlock == blocks {
 			t.Errorf("no journal is in use: %+v", status)
 		}
 		succeed(t, v.h.s.FinishDeletions(topicID))

@@ -152,7 +152,7 @@ func TestReplayOnAFullNetworkVolume(t *testing.T) {
 	l.startAfterPowerFailure(t, 0)
 
 	l.full.Store(false)
-	testutil.Await(t, "the journal is removed", func() bool { return commits.Status().State != commit.Off })
+	testutil.Await(t, "the journal is removed", func() bool { return commits.Status().State != commit.JournalOff })
 	l.startAfterPowerFailure(t, 0)
 	putWith(t, p, records("4"), acksAll)
 	expectOfSynced(t, l.m, "t", "0", "1", "2", "3", "4")

@@ -261,7 +261,7 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	ask := func() commit.Pending {
 		var c commit.Commit
 		pending := p.Commits().Log().Pending(j, &c)
-		if pending == commit.Batches {
+		if pending == commit.BatchesPending {
 			c.Pieces[0].Segment.Release()
 		}
 		return pending
@@ -275,23 +275,23 @@ func TestNoBlockForASegmentWithoutAName(t *testing.T) {
 	if err := partition.WriteSeals(&p.Log); err != nil { // it syncs the directory, too
 		t.Fatal(err)
 	}
-	if got := ask(); got != commit.Files {
+	if got := ask(); got != commit.FilesPending {
 		t.Errorf("after a roll: %d", got)
 	}
 	holding.Store(true)
 	var work sync.WaitGroup
 	work.Go(p.Files().Sync)
 	<-began
-	if got := ask(); got != commit.Files {
+	if got := ask(); got != commit.FilesPending {
 		t.Errorf("while the directory is synced, nothing appended: %d", got)
 	}
 	add()
-	if got := ask(); got != commit.Files {
+	if got := ask(); got != commit.FilesPending {
 		t.Errorf("while the directory is synced: %d", got)
 	}
 	close(proceed)
 	work.Wait()
-	if got := ask(); got != commit.Batches {
+	if got := ask(); got != commit.BatchesPending {
 		t.Errorf("after it: %d", got)
 	}
 }
@@ -350,7 +350,7 @@ func TestJournalIsRemoved(t *testing.T) {
 				succeed(t, journal.Unmark(clone, "/data")) // accepts that "idle" may have lost its record
 				expectOfClone(t, clone, "t", want...)
 				awaitWriteBack(t, j)
-				if now := j.Status(); now.State == commit.Ready && now.ID != id {
+				if now := j.Status(); now.State == commit.JournalReady && now.ID != id {
 					if idle.Synced() != 1 {
 						t.Error("the old journal is given up and has the only durable copy of a record")
 					}
@@ -380,7 +380,7 @@ func TestStopOfADeadJournal(t *testing.T) {
 			t.Fatal(err)
 		}
 		put(t, p, records("1")) // finds out, and syncs the log
-		if state := h.s.dirs[0].Commits.Status().State; state != commit.Failed {
+		if state := h.s.dirs[0].Commits.Status().State; state != commit.JournalFailed {
 			t.Fatalf("state %d", state)
 		}
 		h.restart() // a stop without an error

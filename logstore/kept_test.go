@@ -68,7 +68,7 @@ func TestJournalOfABrokenPartition(t *testing.T) {
 			put(t, p, records(fmt.Sprint("more ", i)))
 			awaitWriteBack(t, h.s.dirs[0].Commits)
 		}
-		if state := h.s.dirs[0].Commits.Status().State; state != commit.Ready {
+		if state := h.s.dirs[0].Commits.Status().State; state != commit.JournalReady {
 			t.Errorf("no journal is used: %d", state)
 		}
 		if err := h.s.MoveTo("well", 0, "/more"); err != nil {

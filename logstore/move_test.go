@@ -227,7 +227,7 @@ func TestMoveLeavesNothingInTheJournal(t *testing.T) {
 		t.Fatal("moved away from a journal that could not be told")
 	}
 	expect(t, p, want...)
-	for from.Commits.Status().State == commit.Ready { // until the journal is given up
+	for from.Commits.Status().State == commit.JournalReady { // until the journal is given up
 		if err := from.Commits.Forget(0, p.Commits()); err != nil {
 			break
 		}

@@ -27,7 +27,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 	if s.options.JournalBytes == 0 && (vfs.Local(d.Path) || network && s.Shared()) {
 		halfBytes = s.journalHalfBytes()
 	}
-	commits := commit.New(commit.Options{
+	commits := commit.NewPipeline(commit.PipelineOptions{
 		FS:        s.fs,
 		Dir:       d.Path,
 		Logger:    s.logger,

@@ -510,7 +510,7 @@ func TestSharedNetworkVolumeHasAJournalAndNoLocksOrMaps(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.options.JournalBytes = 0 // as with vfs.OS
-	if err := s.openDirs(); err != nil || s.dirs[0].Commits.Status().State == commit.Off {
+	if err := s.openDirs(); err != nil || s.dirs[0].Commits.Status().State == commit.JournalOff {
 		t.Errorf("no journal: %v", err)
 	}
 	h := start(t, func(options *Options) { *options = o }) // beside s, which would hold the lock

@@ -145,7 +145,7 @@ func (h *harness) makeJournals() {
 	}
 	for _, d := range h.s.dirs {
 		awaitWriteBack(h.t, d.Commits)
-		if state := d.Commits.Status().State; state != commit.Ready {
+		if state := d.Commits.Status().State; state != commit.JournalReady {
 			h.t.Fatalf("no journal in %s: %d", d.path, state)
 		}
 	}

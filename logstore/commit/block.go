@@ -128,7 +128,7 @@ func (b *block) copyCommit(c *Commit) {
 	c.release()
 }
 
-func (b *block) copyPiece(batches []byte, piece Piece) bool {
+func (b *block) copyPiece(batches []byte, piece segmentRange) bool {
 	f, err := piece.Segment.Open()
 	if err != nil {
 		return false

@@ -41,7 +41,7 @@ func (v *Pipeline) Chores(n int, within time.Duration, work func(i int)) {
 		if now > due {
 			batch = lateChoreBatch
 		}
-		rest := min(ChoreRest(now-batchBegan, v.busyLogs()), due-now)
+		rest := min(choreRest(now-batchBegan, v.busyLogs()), due-now)
 		if rest > 0 && v.committing() {
 			v.rest(rest)
 		}
@@ -108,7 +108,7 @@ func (c *choreFile) writeInSlices() (err error) {
 	sliceBytes := c.v.meter.estimate().SliceBytes()
 	for at := c.from; at < c.to && err == nil; at += sliceBytes {
 		bytes := min(sliceBytes, c.to-at)
-		err = c.v.meter.measure(Transfer, bytes, func() error { return c.WriteOut(at, at+bytes) })
+		err = c.v.meter.measure(opTransfer, bytes, func() error { return c.WriteOut(at, at+bytes) })
 	}
 	return err
 }

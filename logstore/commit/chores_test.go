@@ -20,10 +20,10 @@ func busyPipeline(logs int) *Pipeline {
 	began := time.Now()
 	clock := func() time.Duration { return time.Since(began) }
 	v := &Pipeline{
-		Options: Options{Clock: clock},
-		meter:   meter{clock: clock},
-		queue:   semaphore.NewWeighted(queueSlots),
-		held:    [2]map[*Member]Point{held},
+		PipelineOptions: PipelineOptions{Clock: clock},
+		meter:           meter{clock: clock},
+		queue:           semaphore.NewWeighted(queueSlots),
+		held:            [2]map[*Member]Point{held},
 	}
 	v.committedAt.Store(int64(time.Hour))
 	return v

@@ -7,13 +7,14 @@ import (
 	"kaas/obs"
 )
 
-// Counters are what a Committer counts. Any goroutine may read them, and may set the histograms.
+// Counters count the work of a Committer and its pipelines. Any goroutine may read them, and may
+// set the histograms.
 type Counters struct {
 	RoundTasks   atomic.Int64                  // committed by rounds of groups
 	JournalBytes atomic.Int64                  // of the blocks that rounds wrote, padding included
 	JournalTurns atomic.Int64                  // halves of journals that were full, and whose logs were then written back
 	FenceReads   atomic.Int64                  // checks of the fence of a store on a shared volume
-	RoundSeconds atomic.Pointer[obs.Histogram] // of rounds that committed something; nil: nobody looks
+	RoundSeconds atomic.Pointer[obs.Histogram] // of rounds that committed something; may be nil
 	TaskSeconds  atomic.Pointer[obs.Histogram] // of tasks that were committed alone
 }
 
@@ -23,7 +24,7 @@ func observe(h *atomic.Pointer[obs.Histogram], began time.Time) {
 	}
 }
 
-// round counts a round without what it has handed over. Caller: no lock.
+// round counts a round, without the tasks that it has handed over.
 func (c *Counters) round(tasks []*Task, began time.Time) {
 	committed := int64(0)
 	for _, t := range tasks {

@@ -1,6 +1,13 @@
-// Package commit is the commit pipeline: one Pipeline for each log directory makes the appends of
-// its logs durable. It owns the journal, the write-back and the model of the volume, and sees a log
-// through the interface Log. Its decisions are in package policy.
+// Package commit makes appends durable, and tells those who wait for that. It has three parts:
+//
+//   - Each log has an [End], with its watermarks, its waiters and the syncs of its files (end*.go).
+//   - Each log directory has a [Pipeline], which commits its logs together. It owns the journal
+//     (journal_*.go) and the write-back, and sees a log through the interface [Log].
+//   - The store has one [Committer], whose queues and goroutines run the commits of all pipelines.
+//
+// A pipeline's decisions do no I/O and read no clock, so tests run them against a simulated volume:
+// what the volume can do (model.go), whether a commit uses the journal (route.go), when a round starts
+// (spacing_*.go), and the pace of the write-back and the size of the journal (writeback_pace.go).
 //
 // # The problem
 //
@@ -29,7 +36,7 @@
 //
 // # Steps
 //
-//  1. An append goes to the log's tail in memory (package tail, space.go) or to the page cache, and
+//  1. An append goes to the log's tail in memory (segment.Tail, free_space.go) or to the page cache, and
 //     queues its log (Member.Appended).
 //  2. A round takes all queued logs. It first waits for the producers that were just answered, if
 //     they come back faster than a write takes. While all producers send on without waiting for
@@ -37,21 +44,21 @@
 //  3. The round copies small commits into a block, writes that durably, publishes the watermarks and
 //     tells the waiters, whose event loops respond (round.go). Workers fill a large block, and the
 //     round's next one while it is written. They also publish and tell for a block of many logs (block.go).
-//  4. Commits that would cost more to write twice than to sync go to the logs' own files (syncs.go).
+//  4. Commits that would cost more to write twice than to sync go to the logs' own files (waves.go).
 //     On a fast volume each is synced by a worker. On a slow one they form a wave, which writes all
 //     files out and then syncs them with one commit of the file system, which also covers the names
 //     of new files. Journaled logs that have a new file form waves of their own, if there are many
-//     logs (rolls.go).
+//     logs.
 //  5. A journaled log that has a slice of unwritten bytes is written out, without a sync. A slice is
 //     what the volume takes in a few times its latency, and one is in the queue at a time.
 //  6. When a half is full, the rounds go on with the other. The rest of the full half's bytes are
 //     written out slice by slice, and only then are its logs synced (writeback.go). If that falls
-//     behind, it takes more of the volume, and the active half is extended (halves.go). If no space is
-//     left even so, commits take step 4.
+//     behind, it takes more of the volume, and the active half is extended (journal_halves.go). If no
+//     space is left even so, commits take step 4.
 //  7. The free half grows until a turn is rare for the number of logs.
 //
-// Reads of a backlog are cut into slices too, and take turns with the write-back (pacer.go). Indexes
-// and other small files are written in batches (chores.go). All of this is timed for the model.
+// Reads of a backlog are cut into slices too, and take turns with the write-back (read_queue.go).
+// Indexes and other small files are written in batches (chores.go). The model times all of this.
 //
 // # Goroutines and locks
 //
@@ -59,5 +66,6 @@
 // and 7, and the journal's creation and removal) and step 5 have one each while they have work.
 // The round waits for the workers of a block, so its turn covers those that fill and publish.
 //
-// No lock is taken under Pipeline.mu or meter.mu. docs/dev/architecture.md has the lock order.
+// No lock is taken under Pipeline.mu, meter.mu or Committer.mu.
+// docs/dev/architecture.md has the lock order.
 package commit

@@ -27,8 +27,26 @@ type EndLog interface {
 	Confirm() error
 }
 
-// End is the end of one log. It is meant to be a field of the log. The fields that appends use come
-// first, up to waiters, so that they can lie in the same cache lines as those of the log.
+// End is the end of one log: how far it is appended, visible and durable, who waits for that, and
+// which files need a sync. It is a field of the log. The fields that appends use come first, up to
+// waiters, so that they share cache lines with those of the log.
+//
+// # Invariants
+//
+//  1. stable <= high <= end, and synced <= durable <= end. Records between synced and durable are
+//     on stable storage only in the journal. No offset goes back within a generation.
+//  2. A recovery or a move begins a new generation of the files. A commit that began in an earlier
+//     one changes nothing, whether it succeeds or fails.
+//  3. After a failed sync, every sync of that generation fails. The kernel may have dropped the
+//     dirty pages and reports that once, so the next fdatasync would succeed without writing them.
+//  4. The journal commits nothing while a file of the log has no durable name.
+//
+// # Locks
+//
+// An End uses the append lock of its log, so that an append takes only one. The caller holds it
+// for the methods annotated with it. The offsets are read without a lock. All other methods take
+// the lock themselves, and none holds it across I/O.
+// docs/dev/architecture.md has the lock order.
 type End struct {
 	// These are read without a lock and written with mu held.
 	end    segment.Mark // log end
@@ -40,7 +58,7 @@ type End struct {
 	// +checklocks:mu
 	flushDueMs int64 // flush.ms deadline, 0: none
 	// +checklocks:mu
-	waiters Waiters
+	waiters waiterList
 
 	log EndLog      // immutable
 	mu  *sync.Mutex // the log's append lock

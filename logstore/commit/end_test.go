@@ -107,13 +107,13 @@ func TestCommitsServeWaitersAndNeverGoBack(t *testing.T) {
 	}
 	l.want(t, 0, 1, 1)
 	var c Commit
-	if l.pending(&c) != Batches || c.End != second || c.Pieces[0].From != first.At {
+	if l.pending(&c) != BatchesPending || c.End != second || c.Pieces[0].From != first.At {
 		t.Fatalf("pending: %+v", c)
 	}
 	if r := l.end.Sync(); r.Waiters != w {
 		t.Fatalf("the second commit: %+v", r)
 	}
-	if l.end.Journaled(first).Moved || l.pending(&c) != Nothing {
+	if l.end.Journaled(first).Moved || l.pending(&c) != NothingPending {
 		t.Error("a late commit had an effect")
 	}
 	l.want(t, 2, 2, 2)
@@ -135,7 +135,7 @@ func TestJournalWaitsForDurableNames(t *testing.T) {
 	if err := l.end.SyncTo(Point{}).Err; err != nil {
 		t.Fatal(err)
 	}
-	if after := l.pending(&c); before != Files || during != Files || after != Batches {
+	if after := l.pending(&c); before != FilesPending || during != FilesPending || after != BatchesPending {
 		t.Errorf("pending before, during and after the sync: %v, %v, %v", before, during, after)
 	}
 	l.want(t, 0, 0, 0) // the record came after the sync began

@@ -29,11 +29,11 @@ func TestEveryEnqueueIsFollowedByACommit(t *testing.T) {
 	c := NewCommitter(2, func() int64 { return 1 }, &Counters{})
 	defer c.Close()
 	rounds := 0
-	group := c.NewGroup(func(tasks []*Task) {
+	group := c.newGroup(func(tasks []*Task) {
 		rounds++
 		for i, task := range tasks {
 			if (rounds+i)%5 == 0 {
-				c.Direct(tasks, i)
+				c.direct(tasks, i)
 			} else {
 				commit(task.Owner.(*log))
 			}
@@ -45,7 +45,7 @@ func TestEveryEnqueueIsFollowedByACommit(t *testing.T) {
 		l := &all[i]
 		l.Owner, l.waiting = l, make(chan chan struct{}, appendersPerLog)
 		l.Commit = func() { commit(l) }
-		c.SetGroup(&l.Task, group)
+		c.setGroup(&l.Task, group)
 		for range appendersPerLog {
 			appenders.Go(func() {
 				for range appends {
@@ -71,13 +71,13 @@ func TestEnqueueDuringARoundTakesNoLock(t *testing.T) {
 	c := NewCommitter(1, func() int64 { return 1 }, &Counters{})
 	defer c.Close()
 	began, proceed := make(chan int, 2), make(chan struct{})
-	group := c.NewGroup(func(tasks []*Task) {
+	group := c.newGroup(func(tasks []*Task) {
 		began <- len(tasks)
 		<-proceed
 	})
 	var inRound, other Task
-	c.SetGroup(&inRound, group)
-	c.SetGroup(&other, group)
+	c.setGroup(&inRound, group)
+	c.setGroup(&other, group)
 	c.Enqueue(&inRound)
 	<-began
 	c.mu.Lock() // an Enqueue that wants it hangs

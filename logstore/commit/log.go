@@ -40,12 +40,13 @@ type Log interface {
 type Pending uint8
 
 const (
-	// Nothing is pending.
-	Nothing Pending = iota
-	// Batches are pending, which the journal can commit.
-	Batches
-	// Files must be synced: one has no durable name yet, or the log has left the volume.
-	Files
+	// NothingPending means that all appends are durable, or that the log is offline.
+	NothingPending Pending = iota
+	// BatchesPending means that the journal can commit them.
+	BatchesPending
+	// FilesPending means that the log needs a sync: a file has no durable name yet, or the log has
+	// left the volume.
+	FilesPending
 )
 
 // Point is a position in a log. A recovery or a move begins a new generation of its files.
@@ -57,7 +58,7 @@ type Point struct {
 // Commit is the part of one log in a round.
 type Commit struct {
 	End    Point
-	Pieces [2]Piece // the second is used if the log has rolled
+	Pieces [2]segmentRange // the second is used if the log has rolled
 
 	member *Member
 	task   int // index in the round
@@ -77,8 +78,8 @@ type Result struct {
 	Postponed error
 }
 
-// Piece is whole batches of a segment, with a reference to it that the pipeline releases.
-type Piece struct {
+// segmentRange is whole batches of a segment, with a reference to it that the pipeline releases.
+type segmentRange struct {
 	Segment   *segment.Segment
 	From, To  int64
 	EndOffset int64
@@ -90,7 +91,7 @@ func (c *Commit) release() {
 			piece.Segment.Release()
 		}
 	}
-	c.Pieces = [2]Piece{}
+	c.Pieces = [2]segmentRange{}
 }
 
 // Member is the pipeline's state for one log. It is a field of the log, since each append uses it.
@@ -101,22 +102,22 @@ type Member struct {
 	Task
 
 	log       Log
-	route     Route  // belongs to whoever runs Task
-	postponed bool   // likewise; the last commit in its own files was, so the journal takes the next
-	journalID uint64 // the journal that has entries of the log, or 0; guarded by Pipeline.turn
+	route     routeChooser // belongs to whoever runs Task
+	postponed bool         // likewise; the last commit in its own files was, so the journal takes the next
+	journalID uint64       // the journal that has entries of the log, or 0; guarded by Pipeline.turn
 }
 
 // Init ties m to its log, before its first Join.
 func (m *Member) Init(log Log) {
 	m.log = log
-	m.Owner = m
+	m.member = m
 	m.Commit = func() { m.pipeline.Load().syncAlone(m) }
 }
 
 // Join gives the log's next commits to v. A round of its former pipeline may still see it.
 func (m *Member) Join(v *Pipeline) {
 	m.pipeline.Store(v)
-	v.Committer.SetGroup(&m.Task, v.group)
+	v.Committer.setGroup(&m.Task, v.group)
 }
 
 // Log returns the log that m belongs to.
@@ -150,7 +151,7 @@ func (m *Member) WaitingSinceMs() int64 {
 // the producer sends on without waiting for it. The result says whether that woke the goroutine of
 // the rounds. Calls for one log must not be concurrent.
 func (m *Member) Appended(loop, bytes int, pipelined bool) (woke bool) {
-	m.meanBatchBytes.Store(MeanBatchBytes(m.meanBatchBytes.Load(), bytes))
+	m.meanBatchBytes.Store(addToMeanBatch(m.meanBatchBytes.Load(), bytes))
 	v := m.pipeline.Load()
 	v.spacing.count(loop, bytes)
 	woke = v.Committer.Enqueue(&m.Task)

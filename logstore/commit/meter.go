@@ -11,23 +11,23 @@ type meter struct {
 
 	mu sync.Mutex
 	// +checklocks:mu
-	model Model
+	model volumeModel
 }
 
-func (m *meter) begin(kind OpKind, bytes int64) Op {
+func (m *meter) begin(kind opKind, bytes int64) volumeOp {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.model.Begin(m.clock(), kind, bytes)
 }
 
-func (m *meter) end(op Op, bytes int64) {
+func (m *meter) end(op volumeOp, bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.model.End(m.clock(), op, bytes)
 }
 
 // measure runs an operation that moves so many bytes unless it fails.
-func (m *meter) measure(kind OpKind, bytes int64, run func() error) error {
+func (m *meter) measure(kind opKind, bytes int64, run func() error) error {
 	op := m.begin(kind, bytes)
 	err := run()
 	if err != nil {

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// OpKind is a kind of operation on a volume.
-type OpKind uint8
+// opKind is a kind of operation on a volume.
+type opKind uint8
 
 const (
-	// JournalWrite is a durable overwrite, which needs no metadata.
-	JournalWrite OpKind = iota
-	// FileSync commits a log in its own files: the data, and then the file system's metadata.
-	FileSync
-	// Transfer moves bytes in the background, to or from the volume, and makes nothing durable.
-	Transfer
+	// opJournalWrite is a durable overwrite, which needs no metadata.
+	opJournalWrite opKind = iota
+	// opFileSync commits a log in its own files: the data, and then the file system's metadata.
+	opFileSync
+	// opTransfer moves bytes in the background, to or from the volume, and makes nothing durable.
+	opTransfer
 )
 
 const (
@@ -43,22 +43,22 @@ type Estimate struct {
 	CommitBytes    int64         // in flight now, in syncs and in the journal
 }
 
-// Op is an operation in progress.
-type Op struct {
-	kind       OpKind
+// volumeOp is an operation in progress.
+type volumeOp struct {
+	kind       opKind
 	bytes      int64
 	began      time.Duration
 	perByte    float64 // of the model at its start
 	ops, syncs int     // the others that were in flight then
 }
 
-// Model measures a volume from the operations that the broker makes anyway. The zero value is ready.
+// volumeModel measures a volume from the operations that the broker makes anyway. The zero value is ready.
 //
 // The duration of an operation says little, since it includes the wait behind others. So the time
 // that passes is divided among the operations in flight, by their bytes, which gives each one's
 // portion. And each figure is taken only from operations that show it: the latency from small writes
 // to an idle volume, the bandwidth from large ones, and the cost of a sync from many parallel ones.
-type Model struct {
+type volumeModel struct {
 	estimate Estimate
 	now      time.Duration
 
@@ -66,69 +66,69 @@ type Model struct {
 	bytes   int64   // in flight
 	perByte float64 // the portion, in nanoseconds, of a byte that has always been in flight
 
-	large, syncs    sample
+	large, syncs    opSample
 	rates           [5]float64 // the last samples of the bandwidth
 	hasJournal      bool
 	rateCount       int
 	syncSamples     int
 	syncCostExpires time.Duration
 
-	window window
+	window loadWindow
 	usage  Usage
 }
 
-// sample sums completed operations.
-type sample struct {
+// opSample sums completed operations.
+type opSample struct {
 	ops     int
 	bytes   int64
 	portion time.Duration
 }
 
-func (s *sample) add(bytes int64, portion time.Duration) {
+func (s *opSample) add(bytes int64, portion time.Duration) {
 	s.ops++
 	s.bytes += bytes
 	s.portion += portion
 }
 
 // Estimate returns the figures as of the last operation.
-func (m *Model) Estimate() Estimate { return m.estimate }
+func (m *volumeModel) Estimate() Estimate { return m.estimate }
 
 // Begin notes the start of an operation that is expected to move so many bytes.
-func (m *Model) Begin(now time.Duration, kind OpKind, bytes int64) Op {
+func (m *volumeModel) Begin(now time.Duration, kind opKind, bytes int64) volumeOp {
 	m.advance(now)
-	op := Op{kind: kind, bytes: bytes, began: now, perByte: m.perByte, ops: m.ops, syncs: m.estimate.Syncs}
+	op := volumeOp{kind: kind, bytes: bytes, began: now, perByte: m.perByte, ops: m.ops, syncs: m.estimate.Syncs}
 	m.ops++
 	m.bytes += bytes
-	if kind != Transfer {
+	if kind != opTransfer {
 		m.estimate.CommitBytes += bytes
 	}
-	if kind == FileSync {
+	if kind == opFileSync {
 		m.estimate.Syncs++
 	}
 	return op
 }
 
 // End notes the end of an operation, and the bytes that it moved: 0 if it failed or had no work.
-func (m *Model) End(now time.Duration, op Op, bytes int64) {
+func (m *volumeModel) End(now time.Duration, op volumeOp, bytes int64) {
 	m.advance(now)
 	m.ops--
 	m.bytes -= op.bytes
-	if op.kind != Transfer {
+	if op.kind != opTransfer {
 		m.estimate.CommitBytes -= op.bytes
 	}
-	if op.kind == FileSync {
+	if op.kind == opFileSync {
 		m.estimate.Syncs--
 	}
 	took := now - op.began
 	// The kernel may have moved these pages already, which would look like a very fast volume.
-	if bytes <= 0 || op.kind == Transfer && m.hasJournal && took < m.estimate.Latency/4 {
+	if bytes <= 0 || op.kind == opTransfer && m.hasJournal && took < m.estimate.Latency/4 {
 		return
 	}
 	m.count(op.kind, bytes, took)
 	m.measureLatency(op, took)
 	portion := time.Duration(float64(op.bytes) * (m.perByte - op.perByte))
 	otherSyncs := max(op.syncs, m.estimate.Syncs)
-	if op.kind == FileSync && otherSyncs >= parallelSyncs {
+	if op.kind == opFileSync && otherSyncs >= parallelSyncs {
 		m.measureSyncCost(bytes, portion)
 	}
 	if bytes == op.bytes && m.showsBandwidth(op, otherSyncs) {
@@ -138,8 +138,8 @@ func (m *Model) End(now time.Duration, op Op, bytes int64) {
 
 // showsBandwidth is false beside syncs, whose metadata would count as time without bytes. The
 // first sample is taken in any case.
-func (m *Model) showsBandwidth(op Op, otherSyncs int) bool {
-	if op.kind == FileSync {
+func (m *volumeModel) showsBandwidth(op volumeOp, otherSyncs int) bool {
+	if op.kind == opFileSync {
 		return op.bytes >= largeSyncSlices*m.estimate.SliceBytes()
 	}
 	if m.rateCount == 0 {
@@ -148,7 +148,7 @@ func (m *Model) showsBandwidth(op Op, otherSyncs int) bool {
 	return op.bytes >= m.estimate.SliceBytes()*3/4 && otherSyncs == 0
 }
 
-func (m *Model) advance(now time.Duration) {
+func (m *volumeModel) advance(now time.Duration) {
 	passed := max(now-m.now, 0)
 	m.now += passed
 	if m.bytes > 0 {
@@ -165,12 +165,12 @@ func (m *Model) advance(now time.Duration) {
 
 // measureLatency falls quickly and rises slowly, so that stalls hardly move it. Until there is a
 // journal, the quickest syncs stand in for its writes.
-func (m *Model) measureLatency(op Op, took time.Duration) {
-	m.hasJournal = m.hasJournal || op.kind == JournalWrite
+func (m *volumeModel) measureLatency(op volumeOp, took time.Duration) {
+	m.hasJournal = m.hasJournal || op.kind == opJournalWrite
 	latency := &m.estimate.Latency
 	switch {
-	case op.kind == Transfer || op.kind == FileSync && m.hasJournal:
-	case *latency == 0 || op.kind == JournalWrite && took < *latency/2:
+	case op.kind == opTransfer || op.kind == opFileSync && m.hasJournal:
+	case *latency == 0 || op.kind == opJournalWrite && took < *latency/2:
 		*latency = took
 	case took < *latency:
 		*latency -= (*latency - took) / 4
@@ -180,7 +180,7 @@ func (m *Model) measureLatency(op Op, took time.Duration) {
 }
 
 // measureBandwidth takes the median of the last samples, so that one stall does not move it.
-func (m *Model) measureBandwidth(bytes int64, portion time.Duration) {
+func (m *volumeModel) measureBandwidth(bytes int64, portion time.Duration) {
 	s := &m.large
 	s.add(bytes, portion)
 	// The first operations of a queue get too small a portion, and the last ones too large a one.
@@ -189,10 +189,10 @@ func (m *Model) measureBandwidth(bytes int64, portion time.Duration) {
 		return
 	}
 	m.addRate(float64(s.bytes) / s.portion.Seconds())
-	*s = sample{}
+	*s = opSample{}
 }
 
-func (m *Model) addRate(bytesPerSecond float64) {
+func (m *volumeModel) addRate(bytesPerSecond float64) {
 	m.rates[m.rateCount%len(m.rates)] = bytesPerSecond
 	m.rateCount++
 	rates := m.rates
@@ -201,7 +201,7 @@ func (m *Model) addRate(bytesPerSecond float64) {
 	m.estimate.BytesPerSecond = known[len(known)/2]
 }
 
-func (m *Model) measureSyncCost(bytes int64, portion time.Duration) {
+func (m *volumeModel) measureSyncCost(bytes int64, portion time.Duration) {
 	s := &m.syncs
 	s.add(bytes, portion)
 	if s.ops < sampleSyncs {
@@ -216,7 +216,7 @@ func (m *Model) measureSyncCost(bytes int64, portion time.Duration) {
 	m.syncSamples++
 	m.estimate.SyncCost = known + change
 	m.syncCostExpires = m.now + syncCostValid
-	*s = sample{}
+	*s = opSample{}
 }
 
 // timeOf is how long the volume takes for so many bytes, or 0 if that is not known.

@@ -22,18 +22,18 @@ func TestModelFollowsTheVolume(t *testing.T) {
 	for _, v := range volumes() {
 		v.start().checkEstimate(t, "at the start")
 
-		v.load(2*time.Second, 16, Transfer, v.model.Estimate().SliceBytes())
-		v.load(time.Second, 50, FileSync, 16<<10)
+		v.load(2*time.Second, 16, opTransfer, v.model.Estimate().SliceBytes())
+		v.load(time.Second, 50, opFileSync, 16<<10)
 		v.checkEstimate(t, "after long queues")
 
 		for _, bytes := range []int64{4096, 32 << 20} {
 			v.free = v.now + time.Second
-			v.load(time.Microsecond, 1, JournalWrite, bytes)
+			v.load(time.Microsecond, 1, opJournalWrite, bytes)
 		}
 		v.checkEstimate(t, "after stalls")
 
 		for range 100 {
-			op := v.model.Begin(v.now, Transfer, 2<<20)
+			op := v.model.Begin(v.now, opTransfer, 2<<20)
 			v.run(5 * time.Microsecond)
 			v.model.End(v.now, op, 2<<20)
 		}
@@ -41,8 +41,8 @@ func TestModelFollowsTheVolume(t *testing.T) {
 
 		v.bytesPerSecond /= 4
 		v.latency *= 2
-		v.load(3*time.Second, 1, Transfer, 2<<20)
-		v.load(3*time.Second, 1, JournalWrite, 4096)
+		v.load(3*time.Second, 1, opTransfer, 2<<20)
+		v.load(3*time.Second, 1, opJournalWrite, 4096)
 		v.checkEstimate(t, "after its burst credit has ended")
 	}
 }
@@ -51,16 +51,16 @@ func TestLimit(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for name, c := range map[string]struct {
 		writers int
-		kind    OpKind
+		kind    opKind
 		bytes   int64
 		want    Limit
 	}{
-		"idle":                      {0, JournalWrite, 0, NotLimited},
-		"one block after the other": {1, JournalWrite, 4096, NotLimited},
-		"large blocks":              {1, JournalWrite, 2 << 20, LimitedByBytes},
-		"large syncs":               {50, FileSync, 2 << 20, LimitedByBytes},
-		"small syncs":               {400, FileSync, 4096, LimitedByOperations},
-		"write-back of many logs":   {400, Transfer, 4096, LimitedByOperations},
+		"idle":                      {0, opJournalWrite, 0, NotLimited},
+		"one block after the other": {1, opJournalWrite, 4096, NotLimited},
+		"large blocks":              {1, opJournalWrite, 2 << 20, LimitedByBytes},
+		"large syncs":               {50, opFileSync, 2 << 20, LimitedByBytes},
+		"small syncs":               {400, opFileSync, 4096, LimitedByOperations},
+		"write-back of many logs":   {400, opTransfer, 4096, LimitedByOperations},
 	} {
 		for _, v := range volumes() {
 			v.start().load(4*time.Second, c.writers, c.kind, c.bytes)
@@ -85,9 +85,9 @@ func TestRouteIsTheFasterOne(t *testing.T) {
 				continue // there the CPU decides, which is not simulated
 			}
 			began := v.start().model.Usage(v.now).Bytes
-			v.load(5*time.Second, logs, FileSync, bytes)
+			v.load(5*time.Second, logs, opFileSync, bytes)
 			share := float64(v.model.Usage(v.now).Bytes-began) / v.now.Seconds() / v.bytesPerSecond
-			var r Route
+			var r routeChooser
 			for range 20 {
 				r.Committed(bytes)
 			}
@@ -108,7 +108,7 @@ func TestLoneLogPaysForTheRoundTrips(t *testing.T) {
 
 func TestCostOfSyncsExpires(t *testing.T) {
 	v := cloudDisk().start()
-	v.load(time.Second, 50, FileSync, 4096)
+	v.load(time.Second, 50, opFileSync, 4096)
 	if cost := v.model.Estimate().SyncCost; !near(cost.Seconds(), 2/v.opsPerSecond) {
 		t.Errorf("a sync of two operations costs %v", cost)
 	}
@@ -118,7 +118,7 @@ func TestCostOfSyncsExpires(t *testing.T) {
 }
 
 func TestRouteDoesNotAlternate(t *testing.T) {
-	var r Route
+	var r routeChooser
 	for _, step := range []struct {
 		bytes int64
 		count int
@@ -143,10 +143,10 @@ func TestOnlySlowVolumesGetWaves(t *testing.T) {
 
 func TestSlowSecondsHardlyRaiseTheCostOfSyncs(t *testing.T) {
 	v := cloudDisk().start()
-	v.load(5*time.Second, 50, FileSync, 4096)
+	v.load(5*time.Second, 50, opFileSync, 4096)
 	before := v.model.Estimate().SyncCost
 	v.opsPerSecond /= 3
-	v.load(2*time.Second, 50, FileSync, 4096)
+	v.load(2*time.Second, 50, opFileSync, 4096)
 	if after := v.model.Estimate().SyncCost; after <= before || after > before*5/4 {
 		t.Errorf("the cost went from %v to %v", before, after)
 	}
@@ -154,8 +154,8 @@ func TestSlowSecondsHardlyRaiseTheCostOfSyncs(t *testing.T) {
 
 func TestReadersGetAsMuchAsLargeCommits(t *testing.T) {
 	v := cloudDisk().start()
-	v.do(FileSync, 4<<20, func() {})
-	v.do(Transfer, 1<<20, func() {})
+	v.do(opFileSync, 4<<20, func() {})
+	v.do(opTransfer, 1<<20, func() {})
 	if bytes := v.model.Estimate().ReadBytes(); bytes != 4<<20 {
 		t.Errorf("beside a commit of 4 MiB: %d", bytes)
 	}
@@ -170,7 +170,7 @@ func TestLargeOperationsAreLimitedByBytesBelowTheEstimate(t *testing.T) {
 	v := cloudDisk()
 	v.bytesPerSecond = 30e6
 	v.start().bytesPerSecond = 13e6
-	v.load(4*time.Second, 8, FileSync, 60_000)
+	v.load(4*time.Second, 8, opFileSync, 60_000)
 	if u := v.model.Usage(v.now); u.Limit != LimitedByBytes || u.LimitedByOperations > 0 {
 		t.Errorf("%+v", u)
 	}

@@ -13,8 +13,8 @@ import (
 	"kaas/logstore/segment"
 )
 
-// Options configure a Pipeline.
-type Options struct {
+// PipelineOptions configure a Pipeline.
+type PipelineOptions struct {
 	FS        vfs.FS
 	Dir       string
 	Logger    *slog.Logger
@@ -38,8 +38,8 @@ type Options struct {
 
 // Pipeline commits the logs of one log directory. The package comment explains it.
 type Pipeline struct {
-	Options
-	group       *Group
+	PipelineOptions
+	group       *taskGroup
 	meter       meter
 	spacing     spacing
 	space       space
@@ -57,7 +57,7 @@ type Pipeline struct {
 	// roundSinceMs is Task.SinceMs of the first log in the running round, or 0.
 	roundSinceMs atomic.Int64
 	// keptFor is what KeepUntilSynced waits for. It belongs to the goroutine that Start starts.
-	keptFor []debt
+	keptFor []unsyncedLog
 
 	// blocks belong to the goroutine of the rounds. One is written while the other is prepared.
 	blocks [2]*block
@@ -72,14 +72,14 @@ type Pipeline struct {
 
 	mu sync.Mutex
 	// +checklocks:mu
-	state State
+	state JournalState
 	// +checklocks:mu
 	kept *journal.Contents // a journal that the start could not apply whole; see Keep
-	// journal is set while the state is Ready or Failed. The pointer is written under mu, the active
+	// journal is set while the state is ready or failed. The pointer is written under mu, the active
 	// half under turn, and the other half by the worker.
 	journal *journal.Journal
 	// +checklocks:mu
-	failure error // why the state is Failed
+	failure error // why the state is JournalFailed
 	// +checklocks:mu
 	retryAt time.Duration // when a journal may be made or removed again
 	// +checklocks:mu
@@ -94,35 +94,35 @@ type Pipeline struct {
 	early []*Member // the queue of the early write-back; its goroutine runs while it is not empty
 }
 
-// New returns a pipeline. Its first commit has the journal made.
-func New(o Options) *Pipeline {
-	state := Missing
+// NewPipeline returns a pipeline. Its first commit has the journal made.
+func NewPipeline(o PipelineOptions) *Pipeline {
+	state := JournalMissing
 	if o.HalfBytes == 0 {
-		state = Off
+		state = JournalOff
 	}
 	v := &Pipeline{
-		Options:     o,
-		meter:       meter{clock: o.Clock},
-		queue:       semaphore.NewWeighted(queueSlots),
-		fileWriters: make(chan struct{}, fileWriters),
-		state:       state,
-		blocks:      [2]*block{newBlock(o.Network), newBlock(o.Network)},
-		held:        [2]map[*Member]Point{{}, {}},
+		PipelineOptions: o,
+		meter:           meter{clock: o.Clock},
+		queue:           semaphore.NewWeighted(queueSlots),
+		fileWriters:     make(chan struct{}, fileWriters),
+		state:           state,
+		blocks:          [2]*block{newBlock(o.Network), newBlock(o.Network)},
+		held:            [2]map[*Member]Point{{}, {}},
 	}
 	v.background.pipeline, v.waves.pipeline, v.rolls.pipeline = v, v, v
-	v.group = o.Committer.NewGroup(v.round)
-	v.group.BeforeRound = func() { v.spacing.beforeRound(o.Clock) }
-	v.waves.group = o.Committer.NewGroup(v.waves.commit)
-	v.waves.group.OwnFiles = true
-	v.rolls.group = o.Committer.NewGroup(v.rolls.commitRolls)
-	v.rolls.group.BeforeRound = v.rolls.beforeRolls
-	v.rolls.group.OwnFiles = true
+	v.group = o.Committer.newGroup(v.round)
+	v.group.beforeRound = func() { v.spacing.beforeRound(o.Clock) }
+	v.waves.group = o.Committer.newGroup(v.waves.commit)
+	v.waves.group.ownFiles = true
+	v.rolls.group = o.Committer.newGroup(v.rolls.commitRolls)
+	v.rolls.group.beforeRound = v.rolls.beforeRolls
+	v.rolls.group.ownFiles = true
 	return v
 }
 
 // Status describes the journal.
 type Status struct {
-	State     State
+	State     JournalState
 	Busy      bool // background work is in progress
 	ID        uint64
 	LastBlock uint64

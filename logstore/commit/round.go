@@ -60,7 +60,7 @@ func (r *round) run(now time.Duration) {
 func (r *round) syncFrom(from int) {
 	for i := from; i < len(r.tasks); i++ {
 		if r.tasks[i] != nil {
-			r.Committer.Direct(r.tasks, i)
+			r.Committer.direct(r.tasks, i)
 		}
 	}
 }
@@ -118,7 +118,7 @@ func (r *round) readable(b *block) bool {
 func (r *round) gather(b *block, from int, spaceBytes int64) {
 	breakEvenBytes := r.estimate.BreakEvenBytes(len(r.tasks) + r.estimate.Syncs)
 	if r.Network {
-		breakEvenBytes = MaxBreakEvenBytes
+		breakEvenBytes = maxBreakEvenBytes
 	}
 	spaceBytes = min(spaceBytes, maxBlockBytes)
 	b.reset()
@@ -127,7 +127,7 @@ func (r *round) gather(b *block, from int, spaceBytes int64) {
 			continue
 		}
 		count := len(b.commits)
-		b.commits = append(b.commits, Commit{member: r.tasks[i].Owner.(*Member), task: i})
+		b.commits = append(b.commits, Commit{member: r.tasks[i].member, task: i})
 		result := r.add(b, spaceBytes, breakEvenBytes)
 		if result == added {
 			continue
@@ -164,10 +164,10 @@ func (v *Pipeline) add(b *block, spaceBytes, breakEvenBytes int64) addResult {
 	c := &b.commits[len(b.commits)-1]
 	m := c.member
 	switch m.log.Pending(v, c) {
-	case Nothing:
+	case NothingPending:
 		m.SinceMs.Store(0)
 		return nothingToAdd
-	case Files:
+	case FilesPending:
 		return needsWholeSync
 	}
 	c.bytes = c.Pieces[0].To - c.Pieces[0].From + c.Pieces[1].To - c.Pieces[1].From
@@ -220,7 +220,7 @@ func publish(c *Commit, o outcome) {
 func (r *round) announce(b *block, err error) {
 	if leavesLogsIntact(err) {
 		for i := range b.commits {
-			r.Committer.Direct(r.tasks, b.commits[i].task)
+			r.Committer.direct(r.tasks, b.commits[i].task)
 		}
 		return
 	}
@@ -240,14 +240,14 @@ func announce(c *Commit, o outcome) {
 //
 // +checklocks:v.turn
 func (v *Pipeline) write(b *journal.Block, commits []Commit) error {
-	err := v.meter.measure(JournalWrite, b.Len(), func() error { return v.journal.Write(b) })
+	err := v.meter.measure(opJournalWrite, b.Len(), func() error { return v.journal.Write(b) })
 	if err == nil {
 		err = v.checkLinked()
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err != nil {
-		v.state, v.failure = Failed, err
+		v.state, v.failure = JournalFailed, err
 		v.Logger.Error("commit journal failed", "dir", v.Dir, "error", err)
 		return err
 	}

@@ -6,10 +6,10 @@ const (
 	// MaxEntryBytes is the largest commit that uses the journal. Above it, the copy into the block
 	// delays the other logs of the round for too long on any volume.
 	MaxEntryBytes = 256 << 10
-	// MaxBreakEvenBytes always holds on a network volume, where a sync takes several requests and the
+	// maxBreakEvenBytes always holds on a network volume, where a sync takes several requests and the
 	// model mistakes round trips for a lack of bandwidth. Logs that left the journal after a stall
 	// would commit so slowly that their commits stayed too large to return.
-	MaxBreakEvenBytes = MaxEntryBytes * 3 / 4
+	maxBreakEvenBytes = MaxEntryBytes * 3 / 4
 	// Batches above largeBatchBytes are written once on any volume, so that users can plan with it.
 	largeBatchBytes = 48 << 10
 	// minSyncBytes is about twice what a sync writes besides the batches.
@@ -43,10 +43,10 @@ func (e Estimate) syncCost() time.Duration {
 // serve all logs that commit at the same time.
 func (e Estimate) BreakEvenBytes(logs int) int64 {
 	if e.BytesPerSecond == 0 {
-		return MaxBreakEvenBytes
+		return maxBreakEvenBytes
 	}
 	roundTrips := (syncRoundTrips - 1) * e.Latency / time.Duration(max(logs, 1))
-	return min(max(e.bytesIn(max(e.syncCost(), roundTrips)), minSyncBytes), MaxBreakEvenBytes)
+	return min(max(e.bytesIn(max(e.syncCost(), roundTrips)), minSyncBytes), maxBreakEvenBytes)
 }
 
 // PrefersWaves reports whether logs that commit in their own files should do so together.
@@ -58,39 +58,39 @@ func (e Estimate) WaveTime() time.Duration { return waveLatencies * e.Latency }
 // GathersRolls reports whether logs with new files should commit together, among so many busy ones.
 func (e Estimate) GathersRolls(logs int) bool { return logs >= manyLogs && e.PrefersWaves() }
 
-// RollRest is the pause after such a commit.
-func RollRest(took time.Duration, logs int) time.Duration {
+// rollRest is the pause after such a commit.
+func rollRest(took time.Duration, logs int) time.Duration {
 	return min(restFactor*took, time.Duration(logs)*rollRestPerLog, maxRollRest)
 }
 
-// MeanBatchBytes adds a batch to a moving mean. One very large batch changes it little.
-func MeanBatchBytes(mean int32, bytes int) int32 {
+// addToMeanBatch adds a batch to a moving mean. One very large batch changes it little.
+func addToMeanBatch(mean int32, bytes int) int32 {
 	return mean + (int32(min(bytes, 2*largeBatchBytes))-mean)/4
 }
 
-// Route chooses between the journal and the own files for the commits of one log.
+// routeChooser chooses between the journal and the own files for the commits of one log.
 //
 // It goes by means, and returns to the journal only well below the bounds. A small commit among
 // large ones gains nothing from the journal, because the next sync writes its bytes again.
-type Route struct {
+type routeChooser struct {
 	meanBytes                  int32
 	largeCommits, largeBatches bool
 }
 
 // Committed notes the size of a commit.
-func (r *Route) Committed(bytes int64) {
+func (r *routeChooser) Committed(bytes int64) {
 	r.meanBytes += (int32(min(bytes, 2*MaxEntryBytes)) - r.meanBytes) / 4
 }
 
 // OwnFiles reports whether a commit of so many bytes syncs the log's own files.
-func (r *Route) OwnFiles(bytes int64, meanBatchBytes int32, breakEvenBytes int64) bool {
+func (r *routeChooser) OwnFiles(bytes int64, meanBatchBytes int32, breakEvenBytes int64) bool {
 	r.largeCommits = exceeds(int64(r.meanBytes), breakEvenBytes, r.largeCommits)
 	r.largeBatches = exceeds(int64(meanBatchBytes), largeBatchBytes, r.largeBatches)
 	return r.UsuallyOwnFiles() || bytes > MaxEntryBytes
 }
 
 // UsuallyOwnFiles reports whether the means kept the log's last commit out of the journal.
-func (r *Route) UsuallyOwnFiles() bool { return r.largeCommits || r.largeBatches }
+func (r *routeChooser) UsuallyOwnFiles() bool { return r.largeCommits || r.largeBatches }
 
 func exceeds(value, bound int64, exceeded bool) bool {
 	if exceeded {

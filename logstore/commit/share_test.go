@@ -14,16 +14,16 @@ func TestHangingGroupLeavesWorkersToOthers(t *testing.T) {
 		c := NewCommitter(limit, func() int64 { return 1 }, new(Counters))
 		direct := func(round []*Task) {
 			for i := range round {
-				c.Direct(round, i)
+				c.direct(round, i)
 			}
 		}
-		hanging, healthy := c.NewGroup(direct), c.NewGroup(direct)
+		hanging, healthy := c.newGroup(direct), c.newGroup(direct)
 		thaw := make(chan struct{})
 		var begun, committed atomic.Int64
-		enqueue := func(g *Group, commit func()) {
+		enqueue := func(g *taskGroup, commit func()) {
 			for range logs {
 				task := &Task{Commit: commit}
-				c.SetGroup(task, g)
+				c.setGroup(task, g)
 				c.Enqueue(task)
 			}
 			synctest.Wait()

@@ -23,7 +23,7 @@ const (
 	futexWake = 129
 )
 
-// spacing delays rounds as Merger and Spacer say. It sleeps on futexes, because Go's
+// spacing delays rounds as roundMerger and roundSpacer say. It sleeps on futexes, because Go's
 // timers are up to a millisecond late, which is as long as the whole wait.
 type spacing struct {
 	appended perloop.Of[appendCounts]
@@ -33,8 +33,8 @@ type spacing struct {
 	merging  atomic.Bool
 
 	// These belong to the goroutine of the rounds.
-	spacer Spacer
-	merger Merger
+	spacer roundSpacer
+	merger roundMerger
 }
 
 type appendCounts struct{ appends, bytes atomic.Int64 }

@@ -13,7 +13,7 @@ type volume struct {
 	opsPerSecond   float64
 	latency        time.Duration
 
-	model     Model
+	model     volumeModel
 	now, free time.Duration
 	events    []event
 }
@@ -73,13 +73,13 @@ func (v *volume) write(bytes int64, done func()) {
 }
 
 // do makes an operation that the model sees. A sync also writes its inode.
-func (v *volume) do(kind OpKind, bytes int64, done func()) {
+func (v *volume) do(kind opKind, bytes int64, done func()) {
 	op := v.model.Begin(v.now, kind, bytes)
 	end := func() {
 		v.model.End(v.now, op, bytes)
 		done()
 	}
-	if kind == FileSync {
+	if kind == opFileSync {
 		v.write(bytes, func() { v.write(4096, end) })
 		return
 	}
@@ -87,7 +87,7 @@ func (v *volume) do(kind OpKind, bytes int64, done func()) {
 }
 
 // load runs so many writers, each with one operation in flight, and lets the queue drain.
-func (v *volume) load(d time.Duration, writers int, kind OpKind, bytes int64) {
+func (v *volume) load(d time.Duration, writers int, kind opKind, bytes int64) {
 	end := v.now + d
 	var next func()
 	next = func() {
@@ -106,7 +106,7 @@ func (v *volume) load(d time.Duration, writers int, kind OpKind, bytes int64) {
 
 // start is what a pipeline does first: it fills a journal with zeros, and writes blocks.
 func (v *volume) start() *volume {
-	v.load(time.Microsecond, 1, Transfer, 1<<20)
-	v.load(50*time.Millisecond, 1, JournalWrite, 4096)
+	v.load(time.Microsecond, 1, opTransfer, 1<<20)
+	v.load(50*time.Millisecond, 1, opJournalWrite, 4096)
 	return v
 }

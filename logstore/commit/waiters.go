@@ -1,7 +1,7 @@
 package commit
 
-// Waiter waits until everything below an offset is committed. It is owned by the caller, may be reused after Done was called,
-// and must not be changed in between.
+// Waiter waits until all records below an offset are committed. The caller owns it, and must not
+// change or reuse it before Done is called.
 type Waiter struct {
 	Offset int64
 	Done   func(w *Waiter, err error) // called once, with no lock held, on a worker or on the caller's goroutine
@@ -9,14 +9,14 @@ type Waiter struct {
 	// OpenCount is that of the log when Offset was taken from it. With 0 it is not checked.
 	OpenCount int32
 
-	next *Waiter // owner: the lock of the list while queued
+	next *Waiter // guarded by the lock of the list while it is queued
 }
 
-// Waiters is a list of waiters in the order of their offsets. It has no lock: its owner's lock guards it.
-type Waiters struct{ first, last *Waiter }
+// waiterList has waiters in the order of their offsets. The append lock of its log guards it.
+type waiterList struct{ first, last *Waiter }
 
-// Add keeps the order; nearly always the newest has the largest offset.
-func (l *Waiters) Add(w *Waiter) {
+// Add inserts w in order. Nearly always it has the largest offset.
+func (l *waiterList) Add(w *Waiter) {
 	w.next = nil
 	switch {
 	case l.first == nil:
@@ -32,8 +32,8 @@ func (l *Waiters) Add(w *Waiter) {
 	}
 }
 
-// Take cuts off those that wait for an offset up to highWatermark.
-func (l *Waiters) Take(highWatermark int64) *Waiter {
+// Take removes and returns the chain of waiters whose offsets are at most highWatermark.
+func (l *waiterList) Take(highWatermark int64) *Waiter {
 	first := l.first
 	if first == nil || first.Offset > highWatermark {
 		return nil
@@ -49,7 +49,7 @@ func (l *Waiters) Take(highWatermark int64) *Waiter {
 	return first
 }
 
-// CompleteWaiters calls Done in the order of offsets. A waiter may be reused by its owner as soon as Done is called.
+// CompleteWaiters calls Done for a chain of waiters, in the order of their offsets.
 func CompleteWaiters(w *Waiter, err error) {
 	for w != nil {
 		next := w.next

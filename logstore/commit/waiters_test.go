@@ -8,7 +8,7 @@ import (
 // TestWaitersInAnyOrder: a waiter for an earlier offset that comes later is served in the order of offsets.
 func TestWaitersInAnyOrder(t *testing.T) {
 	t.Parallel()
-	var l Waiters
+	var l waiterList
 	for _, o := range []int64{5, 3, 9, 3, 1, 7} {
 		l.Add(&Waiter{Offset: o})
 	}

@@ -17,8 +17,8 @@ const (
 	writeBackTime = 10 * time.Second
 )
 
-// debt says that a log is durable up to a point only thanks to the journal.
-type debt struct {
+// unsyncedLog says that a log is durable up to a point only thanks to the journal.
+type unsyncedLog struct {
 	log Log
 	end Point
 }
@@ -33,17 +33,17 @@ type backgroundWriter struct {
 }
 
 // needed returns the logs that need the given halves.
-func (v *Pipeline) needed(halves ...int) (debts []debt) {
+func (v *Pipeline) needed(halves ...int) (unsynced []unsyncedLog) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, half := range halves {
 		for m, end := range v.held[half] {
 			if m.log.Needs(v, end.Offset) {
-				debts = append(debts, debt{m.log, end})
+				unsynced = append(unsynced, unsyncedLog{m.log, end})
 			}
 		}
 	}
-	return debts
+	return unsynced
 }
 
 // WriteBack makes all that the journal has committed so far durable in the logs' own files, at a
@@ -54,52 +54,52 @@ func (v *Pipeline) WriteBack() {
 }
 
 // writeBack sends the bytes of all logs, and only then syncs them. filled tells how urgent that is.
-func (w *backgroundWriter) writeBack(debts []debt, filled func() float64) {
+func (w *backgroundWriter) writeBack(unsynced []unsyncedLog, filled func() float64) {
 	v := w.pipeline
-	fraction := func(count int) float64 { return float64(count) / float64(len(debts)) }
+	fraction := func(count int) float64 { return float64(count) / float64(len(unsynced)) }
 	if !v.Split {
-		for done := 0; done < len(debts); {
+		for done := 0; done < len(unsynced); {
 			step := w.stepOfHalf(fraction(done), filled())
-			done += w.runEach(step, debts[done:], step.Slices, func(d debt) { w.writeBackWhole(d.log) })
+			done += w.runEach(step, unsynced[done:], step.Slices, func(d unsyncedLog) { w.writeBackWhole(d.log) })
 		}
 		return
 	}
-	for done := 0; done < len(debts); {
+	for done := 0; done < len(unsynced); {
 		step := w.stepOfHalf(writeOutFraction*fraction(done), filled())
-		done += w.writeOutStep(step, debts[done:])
+		done += w.writeOutStep(step, unsynced[done:])
 	}
-	for done := 0; done < len(debts); {
+	for done := 0; done < len(unsynced); {
 		step := w.stepOfHalf(writeOutFraction+(1-writeOutFraction)*fraction(done), filled())
-		count := min(step.Slices*syncsPerSlice, MaxSlices)
-		done += w.runEach(step, debts[done:], count, func(d debt) { d.log.Announce(d.log.SyncTo(d.end)) })
+		count := min(step.Slices*syncsPerSlice, maxSlices)
+		done += w.runEach(step, unsynced[done:], count, func(d unsyncedLog) { d.log.Announce(d.log.SyncTo(d.end)) })
 	}
 }
 
-func (w *backgroundWriter) stepOfHalf(done, filled float64) Step {
+func (w *backgroundWriter) stepOfHalf(done, filled float64) backgroundStep {
 	v := w.pipeline
 	if !v.committing() {
-		return FullSpeed()
+		return fullSpeedStep()
 	}
-	return StepOfHalf(done, filled)
+	return halfStep(done, filled)
 }
 
-// writeOutStep spends a step on the first debts, and returns how many need no further step.
-func (w *backgroundWriter) writeOutStep(step Step, debts []debt) (done int) {
+// writeOutStep spends a step on the first unsynced, and returns how many need no further step.
+func (w *backgroundWriter) writeOutStep(step backgroundStep, unsynced []unsyncedLog) (done int) {
 	v := w.pipeline
 	sliceBytes := v.meter.estimate().SliceBytes()
 	budget := int64(step.Slices) * sliceBytes
 	left := budget
 	count := 0
-	for count < len(debts) && left > 0 {
-		left -= max(debts[count].log.Unwritten(), sliceBytes)
+	for count < len(unsynced) && left > 0 {
+		left -= max(unsynced[count].log.Unwritten(), sliceBytes)
 		count++
 	}
-	w.runEach(step, debts, count, func(d debt) {
+	w.runEach(step, unsynced, count, func(d unsyncedLog) {
 		if !d.log.Written(d.end) {
 			w.writeOut(d.log, d.end, budget)
 		}
 	})
-	for done < len(debts) && debts[done].log.Written(debts[done].end) {
+	for done < len(unsynced) && unsynced[done].log.Written(unsynced[done].end) {
 		done++
 	}
 	return done
@@ -107,7 +107,7 @@ func (w *backgroundWriter) writeOutStep(step Step, debts []debt) (done int) {
 
 func (w *backgroundWriter) writeOut(log Log, needed Point, maxBytes int64) {
 	v := w.pipeline
-	op := v.meter.begin(Transfer, min(log.Unwritten(), maxBytes))
+	op := v.meter.begin(opTransfer, min(log.Unwritten(), maxBytes))
 	v.meter.end(op, log.WriteOut(needed, maxBytes))
 }
 
@@ -117,21 +117,21 @@ func (w *backgroundWriter) writeBackWhole(log Log) {
 	log.Announce(result)
 }
 
-// runEach is a step that works on up to count debts in parallel. It returns their number.
-func (w *backgroundWriter) runEach(step Step, debts []debt, count int, work func(debt)) int {
-	count = min(count, len(debts))
+// runEach is a step that works on up to count unsynced in parallel. It returns their number.
+func (w *backgroundWriter) runEach(step backgroundStep, unsynced []unsyncedLog, count int, work func(unsyncedLog)) int {
+	count = min(count, len(unsynced))
 	w.runStep(step, func() {
 		if count == 1 {
-			work(debts[0])
+			work(unsynced[0])
 			return
 		}
-		each(count, count, func(i int) { work(debts[i]) })
+		each(count, count, func(i int) { work(unsynced[i]) })
 	})
 	return count
 }
 
 // runStep does a piece of background work in its turn, and then leaves the volume to the commits.
-func (w *backgroundWriter) runStep(step Step, work func()) {
+func (w *backgroundWriter) runStep(step backgroundStep, work func()) {
 	v := w.pipeline
 	w.stepMu.Lock()
 	// A late step would starve the readers if they had to wait for it.
@@ -194,7 +194,7 @@ func (w *backgroundWriter) writeEarly(m *Member) {
 		if bytes < sliceBytes/2 || v.stopping.Load() {
 			continue
 		}
-		step := StepOfLog(bytes/sliceBytes, v.spacing.merging.Load())
+		step := earlyStep(bytes/sliceBytes, v.spacing.merging.Load())
 		w.runStep(step, func() {
 			if v.Split {
 				w.writeOut(m.log, Point{}, int64(step.Slices)*sliceBytes)

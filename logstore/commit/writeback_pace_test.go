@@ -15,18 +15,18 @@ func (v *volume) turn(logs int, share float64) (filled float64, longest time.Dur
 	round = func() {
 		due := int64(share*v.bytesPerSecond*(v.now-began).Seconds()) - used
 		bytes, at := min(max(due, 4096), 2<<20), v.now
-		v.do(JournalWrite, bytes, func() {
+		v.do(opJournalWrite, bytes, func() {
 			used += bytes
 			longest = max(longest, v.now-at)
 			round()
 		})
 	}
 	step = func() {
-		s := StepOfHalf(float64(written)/halfBytes, float64(used)/halfBytes)
+		s := halfStep(float64(written)/halfBytes, float64(used)/halfBytes)
 		bytes := min(v.model.Estimate().SliceBytes(), int64(halfBytes/logs))
 		left, at := s.Slices, v.now
 		for range s.Slices {
-			v.do(Transfer, bytes, func() {
+			v.do(opTransfer, bytes, func() {
 				written += bytes
 				if left--; left == 0 {
 					v.after(s.Rest(v.now-at), step)
@@ -77,7 +77,7 @@ func TestHalfBytes(t *testing.T) {
 		{100, 7 << 20, 16 << 20},
 		{1000, 20 << 20, 64 << 20},
 	} {
-		if got := HalfBytes(c.logs, c.perSecond, time.Second); got != c.want {
+		if got := halfBytesFor(c.logs, c.perSecond, time.Second); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
 	}

@@ -2,9 +2,9 @@ package commit
 
 import "time"
 
-// RoundInterval is the time between the starts of spaced rounds, and so the most that spacing
+// roundInterval is the time between the starts of spaced rounds, and so the most that spacing
 // adds to a commit.
-const RoundInterval = 1500 * time.Microsecond
+const roundInterval = 1500 * time.Microsecond
 
 const (
 	// Below minSpacedRate appends a second, spacing would add latency and merge few rounds.
@@ -19,12 +19,12 @@ const (
 	maxBackoff = 5
 )
 
-// Spacer decides whether a round waits for more appends. On a fast volume each append would get a
+// roundSpacer decides whether a round waits for more appends. On a fast volume each append would get a
 // round of its own, with a write, a flush and several wake-ups.
 //
-// Waiting is right only if the load does not depend on the answers. So the Spacer compares the
+// Waiting is right only if the load does not depend on the answers. So the roundSpacer compares the
 // rate of the load with and without it, and gives up when the rate falls. The zero value is ready.
-type Spacer struct {
+type roundSpacer struct {
 	since          time.Duration // the start of the current phase
 	appends, bytes int64         // the totals at that time
 	bytesPerSecond float64       // before the spacing; 0 while the load is watched
@@ -33,7 +33,7 @@ type Spacer struct {
 }
 
 // Wait returns how long the round that could start now waits. appends and bytes are running totals.
-func (s *Spacer) Wait(now time.Duration, appends, bytes int64) time.Duration {
+func (s *roundSpacer) Wait(now time.Duration, appends, bytes int64) time.Duration {
 	passed := now - s.since
 	arrived := float64(bytes - s.bytes)
 	switch {
@@ -50,11 +50,11 @@ func (s *Spacer) Wait(now time.Duration, appends, bytes int64) time.Duration {
 		s.bytesPerSecond = 0
 		s.failures = 0
 	default:
-		return max(s.lastRound+RoundInterval-now, 0)
+		return max(s.lastRound+roundInterval-now, 0)
 	}
 	s.since, s.appends, s.bytes = now, appends, bytes
 	return 0
 }
 
 // Started notes the start of a round.
-func (s *Spacer) Started(now time.Duration) { s.lastRound = now }
+func (s *roundSpacer) Started(now time.Duration) { s.lastRound = now }

@@ -37,5 +37,5 @@ func (v *Pipeline) Read(bytes int64, read func() error) error {
 	if v.enterQueue(slots) {
 		defer v.queue.Release(slots)
 	}
-	return v.meter.measure(Transfer, bytes, read)
+	return v.meter.measure(opTransfer, bytes, read)
 }

@@ -8,7 +8,7 @@ import (
 // rounds commits appends on a fast volume.
 type rounds struct {
 	*volume
-	spacer         *Spacer // nil: no spacing
+	spacer         *roundSpacer // nil: no spacing
 	answered       func()
 	appends, taken int64
 	count          int
@@ -51,7 +51,7 @@ func (r *rounds) commit() {
 }
 
 func scheduled(perSecond int) *rounds {
-	r := &rounds{volume: localDisk(), spacer: new(Spacer), answered: func() {}}
+	r := &rounds{volume: localDisk(), spacer: new(roundSpacer), answered: func() {}}
 	var send func()
 	send = func() {
 		r.append()
@@ -63,7 +63,7 @@ func scheduled(perSecond int) *rounds {
 }
 
 func TestRoundsOfAScheduledLoadAreSpaced(t *testing.T) {
-	if r := scheduled(5000); r.count > 12_500 || r.longestDelay > RoundInterval {
+	if r := scheduled(5000); r.count > 12_500 || r.longestDelay > roundInterval {
 		t.Errorf("%d rounds for %d appends, delayed by up to %v", r.count, r.appends, r.longestDelay)
 	}
 	if r := scheduled(2000); r.longestDelay != 0 {
@@ -74,7 +74,7 @@ func TestRoundsOfAScheduledLoadAreSpaced(t *testing.T) {
 func TestProducersThatWaitKeepTheirRate(t *testing.T) {
 	for _, inFlight := range []int{1, 2, 4, 20} {
 		var appends [2]int64
-		for i, spacer := range []*Spacer{nil, {}} {
+		for i, spacer := range []*roundSpacer{nil, {}} {
 			r := &rounds{volume: localDisk(), spacer: spacer}
 			r.answered = func() { r.after(50*time.Microsecond, r.append) }
 			for range inFlight {

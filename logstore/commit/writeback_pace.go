@@ -23,8 +23,8 @@ const (
 	dueShare = 0.75
 	// Its growth ends when the other half is lastGrowthShare full.
 	lastGrowthShare = 0.85
-	// MaxSlices are in flight when it is a third of its work late.
-	MaxSlices = 32
+	// maxSlices are in flight when it is a third of its work late.
+	maxSlices = 32
 	// On time, it pauses restFactor times as long as a step took, so that a commit that met one
 	// step does not meet the next.
 	restFactor = 2
@@ -65,48 +65,48 @@ func (e Estimate) ReadBytes() int64 { return max(e.SliceBytes(), e.CommitBytes/s
 // GapBytes is the slice for the gap between two merged rounds.
 func (e Estimate) GapBytes() int64 { return e.SliceBytes() / gapsPerSlice }
 
-// Step is the next piece of background work.
-type Step struct {
+// backgroundStep is the next piece of background work.
+type backgroundStep struct {
 	Slices int // how many may be in flight
 	late   bool
 }
 
 // Rest is the pause after a step that took so long.
-func (s Step) Rest(took time.Duration) time.Duration {
+func (s backgroundStep) Rest(took time.Duration) time.Duration {
 	if s.late {
 		return 0
 	}
 	return min(restFactor*took, maxRest)
 }
 
-// StepOfHalf paces the write-back of a half. done is the finished fraction of that work, and filled
+// halfStep paces the write-back of a half. done is the finished fraction of that work, and filled
 // the used fraction of the other half. A late write-back takes more and more of the volume, which
 // slows the commits down until both keep pace.
-func StepOfHalf(done, filled float64) Step {
+func halfStep(done, filled float64) backgroundStep {
 	late := filled/dueShare - done
 	if late <= 0 {
-		return Step{Slices: 1}
+		return backgroundStep{Slices: 1}
 	}
-	return Step{Slices: min(1+int(3*late*MaxSlices), MaxSlices), late: true}
+	return backgroundStep{Slices: min(1+int(3*late*maxSlices), maxSlices), late: true}
 }
 
-// StepOfLog paces the early write-back of a log that has so many slices in the page cache only.
+// earlyStep paces the early write-back of a log that has so many slices in the page cache only.
 // inGap says that the volume is idle until the producers are back.
-func StepOfLog(slices int64, inGap bool) Step {
+func earlyStep(slices int64, inGap bool) backgroundStep {
 	if inGap {
-		return Step{Slices: int(min(slices+1, MaxSlices)), late: true}
+		return backgroundStep{Slices: int(min(slices+1, maxSlices)), late: true}
 	}
-	return Step{Slices: int(min(max(slices/2, 1), MaxSlices)), late: slices >= 2}
+	return backgroundStep{Slices: int(min(max(slices/2, 1), maxSlices)), late: slices >= 2}
 }
 
-// ChoreRest is the pause after a batch of chores, while so many logs are appended to.
-func ChoreRest(took time.Duration, logs int) time.Duration {
+// choreRest is the pause after a batch of chores, while so many logs are appended to.
+func choreRest(took time.Duration, logs int) time.Duration {
 	return min(choreRestFactor*took, time.Duration(logs)*choreRestPerLog, maxChoreRest)
 }
 
-// HalfBytes is how large a half of the journal should be, if so many logs wrote bytes to it in a
+// halfBytesFor is how large a half of the journal should be, if so many logs wrote bytes to it in a
 // time. It is a power of two, so that small changes of the load do not grow the journal.
-func HalfBytes(logs int, bytes int64, took time.Duration) int64 {
+func halfBytesFor(logs int, bytes int64, took time.Duration) int64 {
 	lasts := min(turnTime+time.Duration(logs)*turnTimePerLog, maxTurnTime)
 	byTime := float64(bytes) * lasts.Seconds() / max(took, time.Millisecond).Seconds()
 	wanted := max(min(int64(byTime), turnBytes+int64(logs)*turnBytesPerLog), 1)
@@ -114,11 +114,11 @@ func HalfBytes(logs int, bytes int64, took time.Duration) int64 {
 	return 1 << bits.Len64(uint64(wanted-1))
 }
 
-// StepOfGrowth paces the zeros that grow a free half. They never take more than one slice, and end
+// growthStep paces the zeros that grow a free half. They never take more than one slice, and end
 // early rather than make the commits wait for the half.
-func StepOfGrowth(done, filled float64) (step Step, goOn bool) {
-	return Step{Slices: 1, late: StepOfHalf(done, filled).late}, filled < lastGrowthShare
+func growthStep(done, filled float64) (step backgroundStep, goOn bool) {
+	return backgroundStep{Slices: 1, late: halfStep(done, filled).late}, filled < lastGrowthShare
 }
 
-// FullSpeed is the step for a volume without commits.
-func FullSpeed() Step { return Step{Slices: MaxSlices, late: true} }
+// fullSpeedStep is the step for a volume without commits.
+func fullSpeedStep() backgroundStep { return backgroundStep{Slices: maxSlices, late: true} }

@@ -32,7 +32,7 @@ const (
 // waves is the state of a goroutine that commits logs in waves.
 type waves struct {
 	pipeline *Pipeline
-	group    *Group
+	group    *taskGroup
 	parts    []wavePart
 	grown    []*wavePart
 	probes   int
@@ -43,7 +43,7 @@ type waves struct {
 // wavePart is a log in a wave.
 type wavePart struct {
 	member *Member
-	op     Op
+	op     volumeOp
 	end    Point // what has been written
 	bytes  int64
 }
@@ -55,10 +55,10 @@ func (v *Pipeline) inWaves(byModel bool) bool {
 // toOwnFiles takes tasks[i] out of a round, for a commit in the log's own files.
 func (v *Pipeline) toOwnFiles(tasks []*Task, i int, estimate Estimate) {
 	if v.inWaves(estimate.PrefersWaves()) {
-		v.Committer.Pass(tasks, i, v.waves.group)
+		v.Committer.pass(tasks, i, v.waves.group)
 		return
 	}
-	v.Committer.Direct(tasks, i)
+	v.Committer.direct(tasks, i)
 }
 
 // syncAlone commits one log on a worker.
@@ -82,7 +82,7 @@ func (m *Member) synced(result Result, bytes int64) {
 // syncWhole syncs a log's files, and returns about how many bytes that wrote.
 func (v *Pipeline) syncWhole(log Log) (Result, int64) {
 	bytes := log.Unwritten()
-	op := v.meter.begin(FileSync, bytes)
+	op := v.meter.begin(opFileSync, bytes)
 	result := log.Sync()
 	v.meter.end(op, bytes)
 	return result, bytes
@@ -94,7 +94,7 @@ func (w *waves) commit(tasks []*Task) {
 	v := w.pipeline
 	until := v.Clock() + v.meter.estimate().WaveTime()
 	for w.write(tasks) && v.Clock() < until {
-		tasks = v.Committer.TakeMore(w.group)
+		tasks = v.Committer.takeMore(w.group)
 	}
 	w.sync()
 	if v.Waves == WavesByModel && (w.probes < firstProbes || v.Clock()-w.probedAt >= probeInterval) {
@@ -108,8 +108,8 @@ func (w *waves) commit(tasks []*Task) {
 func (w *waves) write(tasks []*Task) bool {
 	v := w.pipeline
 	for _, task := range tasks[len(w.parts):] {
-		m := task.Owner.(*Member)
-		w.parts = append(w.parts, wavePart{member: m, op: v.meter.begin(FileSync, m.log.Unwritten())})
+		m := task.member
+		w.parts = append(w.parts, wavePart{member: m, op: v.meter.begin(opFileSync, m.log.Unwritten())})
 	}
 	w.grown = w.grown[:0]
 	for i := range w.parts {
@@ -144,10 +144,10 @@ func (w *waves) probeLatency() {
 	v := w.pipeline
 	v.takeTurn()
 	defer v.turn.Unlock()
-	if v.Status().State != Ready || v.journal.Room() < journal.Alignment {
+	if v.Status().State != JournalReady || v.journal.Room() < journal.Alignment {
 		return
 	}
-	if err := v.meter.measure(JournalWrite, journal.Alignment, v.journal.Probe); err != nil {
+	if err := v.meter.measure(opJournalWrite, journal.Alignment, v.journal.Probe); err != nil {
 		v.Logger.Warn("cannot measure the latency of the volume", "dir", v.Dir, "error", err)
 	}
 }
@@ -159,4 +159,37 @@ func each(n, limit int, work func(i int)) {
 		return
 	}
 	parallel.NewLoop(work).Run(n, limit)
+}
+
+// toWholeSync takes tasks[i] out of a round, for a log that has a new file. One with large commits
+// stays with its neighbours. Alone it would miss their wave, and since responses keep their order,
+// the producers would stall and the next waves would be small.
+func (v *Pipeline) toWholeSync(tasks []*Task, i int, estimate Estimate) {
+	switch {
+	case tasks[i].member.route.UsuallyOwnFiles():
+		v.toOwnFiles(tasks, i, estimate)
+	case v.inWaves(estimate.GathersRolls(v.busyLogs())):
+		v.Committer.pass(tasks, i, v.rolls.group)
+	default:
+		v.Committer.direct(tasks, i)
+	}
+}
+
+// commitRolls syncs the files and directories of logs together, and then pauses. Logs with an even
+// load roll at about the same time. One by one, they would keep the file system committing, and
+// all appends waiting.
+func (w *waves) commitRolls(tasks []*Task) {
+	v := w.pipeline
+	w.write(tasks)
+	began := v.Clock()
+	w.sync()
+	now := v.Clock()
+	w.rollsDue = now + rollRest(now-began, v.busyLogs())
+}
+
+func (w *waves) beforeRolls() {
+	v := w.pipeline
+	if rest := w.rollsDue - v.Clock(); rest > 0 {
+		v.rest(rest)
+	}
 }

@@ -9,34 +9,36 @@ import (
 	"kaas/internal/clock"
 )
 
-// The values of Task.state. Enqueue changes idle to queued and running to again, without a lock. The
-// other changes are made under Committer.mu.
+// The values of Task.state. Enqueue changes idle to queued and running to requeued, without a lock.
+// The other changes are made under Committer.mu.
 const (
-	idle    uint32 = iota
-	queued         // waits for a worker
-	running        // a worker syncs it
-	again          // running, and appended to meanwhile
+	taskIdle     uint32 = iota
+	taskQueued          // waits for a worker
+	taskRunning         // a worker syncs it
+	taskRequeued        // running, and appended to meanwhile
 )
 
-// Task is one log that is committed. Its owner sets Commit, Owner and Group before the first Enqueue.
+// Task is the entry of one log in the queues of a Committer.
 type Task struct {
-	SinceMs atomic.Int64 // since when a commit is queued or runs; the commit sets it to 0 when the disk has answered. First: appends look at it
-	Commit  func()       // commits this log alone; runs on a worker, one at a time
-	Owner   any          // for the Commit of the group
+	// SinceMs is since when a commit is queued or running. The commit sets it to 0 when the disk has
+	// answered. It is the first field because each append reads it.
+	SinceMs atomic.Int64
+	Commit  func() // commits this log alone; runs on a worker, one at a time
 
-	group atomic.Pointer[Group] // nil: Commit is called for each
-	state atomic.Uint32
-	share int32 // number of the group in whose share of the workers it is counted, 0: none; owner: Committer.mu
-	next  *Task // owner: whoever queues the task, then Committer.mu
+	member *Member                   // that has this task
+	group  atomic.Pointer[taskGroup] // nil: Commit is called for each
+	state  atomic.Uint32
+	share  int32 // the group whose worker it uses, or 0; guarded by Committer.mu
+	next   *Task // set by the goroutine that queues the task, then guarded by Committer.mu
 }
 
-// Group are logs that are committed together: those of one volume.
-type Group struct {
-	// BeforeRound may delay a round, which then also takes what was queued meanwhile. It runs on the
+// taskGroup is a queue of logs that are committed together, in rounds, by one goroutine.
+type taskGroup struct {
+	// beforeRound may delay a round, which then also takes what was queued meanwhile. It runs on the
 	// group's goroutine with no lock held. Set it before the first Enqueue, or leave it nil.
-	BeforeRound func()
-	// OwnFiles counts each task of its rounds as one that was committed alone. Set it likewise.
-	OwnFiles bool
+	beforeRound func()
+	// ownFiles counts each task of its rounds as one that was committed alone. Set it likewise.
+	ownFiles bool
 
 	commit func(tasks []*Task)
 	// newest is the top of the queued tasks. They are pushed by compare-and-swap, and taken all at once.
@@ -45,22 +47,25 @@ type Group struct {
 	// then loads newest, and a push is followed by a load of awake. So one of the two sees the other.
 	awake  atomic.Bool
 	work   *sync.Cond // something was queued, or closed; uses Committer.mu
-	parked bool       // its goroutine waits for work; owner: Committer.mu
-	begun  bool       // it has a goroutine; owner: Committer.mu
-	tasks  []*Task    // scratch; owner: the group's goroutine
+	parked bool       // its goroutine waits for work; guarded by Committer.mu
+	begun  bool       // it has a goroutine; guarded by Committer.mu
+	tasks  []*Task    // of the running round; belongs to the group's goroutine
 
 	number   int32 // its place in Committer.groups, from 1; immutable
-	direct   int   // tasks that workers run or are about to; owner: Committer.mu
-	held     *Task // queue of those beyond the group's share of the workers; owner: Committer.mu
-	lastHeld *Task // owner: Committer.mu
+	direct   int   // tasks that workers run or are about to; guarded by Committer.mu
+	held     *Task // queue of those beyond the group's share of the workers; guarded by Committer.mu
+	lastHeld *Task // guarded by Committer.mu
 }
 
-// Committer is the group commit: appenders queue their partition. The partitions of a group are committed together by one
-// call, which hands those that it would rather not take to workers, which commit each alone and in parallel. While a
-// partition is being committed all its appends gather for the next commit, so one sync serves every producer that waits.
+// Committer schedules the commits of all logs. An append queues the Task of its log. A log has at
+// most one commit running, and all appends that arrive meanwhile go into the next, so one sync
+// serves every producer that waits.
 //
-// Workers are started on demand, at most limit for each group, and park when nothing is queued. Each group also has one
-// goroutine of its own. So a volume that hangs keeps no other waiting.
+// One call commits all queued tasks of a group. It may hand some of them to workers, which commit
+// each log alone and in parallel. Each group has its own goroutine and its own share of the
+// workers, so a volume that hangs delays no other. Workers start on demand, and park when idle.
+//
+// Committer.mu may be taken under the lock of a log.
 type Committer struct {
 	limit    int
 	counters *Counters
@@ -75,7 +80,7 @@ type Committer struct {
 	// +checklocks:mu
 	parked int // of them waiting for work
 	// +checklocks:mu
-	groups []*Group
+	groups []*taskGroup
 	// +checklocks:mu
 	closed    bool
 	work      *sync.Cond // something was queued, or closed; uses mu
@@ -96,7 +101,8 @@ type Committer struct {
 	now     func() int64
 }
 
-// NewCommitter makes one with at most limit workers for each group; now is the clock, in milliseconds.
+// NewCommitter returns a Committer with at most limit workers for each group. now is the clock, in
+// milliseconds.
 func NewCommitter(limit int, now func() int64, counters *Counters) *Committer {
 	c := &Committer{limit: limit, counters: counters, delayed: map[*Task]int64{}, now: now}
 	c.work, c.parkedAll = sync.NewCond(&c.mu), sync.NewCond(&c.mu)
@@ -104,10 +110,10 @@ func NewCommitter(limit int, now func() int64, counters *Counters) *Committer {
 	return c
 }
 
-// NewGroup makes a group. commit gets everything of the group that was queued, on the group's goroutine, and returns when it
-// is committed; it may hand over some of it (Direct). The slice is the Committer's.
-func (c *Committer) NewGroup(commit func(tasks []*Task)) *Group {
-	g := &Group{commit: commit}
+// newGroup adds a group. Its goroutine calls commit with all queued tasks. commit returns when each
+// is committed or handed over by direct or pass. It must not keep the slice.
+func (c *Committer) newGroup(commit func(tasks []*Task)) *taskGroup {
+	g := &taskGroup{commit: commit}
 	g.work = sync.NewCond(&c.mu)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,53 +122,54 @@ func (c *Committer) NewGroup(commit func(tasks []*Task)) *Group {
 	return g
 }
 
-// SetGroup puts t into a group from its next Enqueue on. A round of the old one may still get it.
-func (c *Committer) SetGroup(t *Task, g *Group) {
+// setGroup puts t into a group from its next Enqueue on. A round of the old one may still get it.
+func (c *Committer) setGroup(t *Task, g *taskGroup) {
 	t.group.Store(g)
 }
 
-// Enqueue asks for a commit of everything that was appended to p before the call. woke: the goroutine of p's group had nothing to do.
+// Enqueue requests a commit of all that was appended to the log of t before the call. It reports
+// whether it has woken the goroutine of the group.
 //
 // Every append calls it. It takes no lock unless it wakes that goroutine, and it writes to memory
 // that other logs use only once for each commit.
-func (c *Committer) Enqueue(p *Task) (woke bool) {
+func (c *Committer) Enqueue(t *Task) (woke bool) {
 	if c.delays.Load() > 0 {
-		c.undelay(p)
+		c.undelay(t)
 	}
 	for {
-		state := p.state.Load()
-		if state == queued {
+		state := t.state.Load()
+		if state == taskQueued {
 			return false
 		}
 		// From here on somebody waits for the disk, even if a round that is running hangs. The state
 		// changes afterwards, so that a commit is certain to follow, which resets SinceMs.
-		if p.SinceMs.Load() == 0 {
-			p.SinceMs.CompareAndSwap(0, c.now())
+		if t.SinceMs.Load() == 0 {
+			t.SinceMs.CompareAndSwap(0, c.now())
 		}
-		if state == idle && p.state.CompareAndSwap(idle, queued) {
+		if state == taskIdle && t.state.CompareAndSwap(taskIdle, taskQueued) {
 			break
 		}
-		if state != idle && p.state.CompareAndSwap(state, again) {
+		if state != taskIdle && t.state.CompareAndSwap(state, taskRequeued) {
 			return false
 		}
 	}
-	g := p.group.Load()
-	if g != nil && g.push(p) {
+	g := t.group.Load()
+	if g != nil && g.push(t) {
 		return false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if g == nil {
-		c.pushDirect(p)
+		c.pushDirect(t)
 		return false
 	}
 	return c.wake(g)
 }
 
-func (c *Committer) undelay(p *Task) {
+func (c *Committer) undelay(t *Task) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.delayed, p)
+	delete(c.delayed, t)
 	c.delays.Store(int64(len(c.delayed)))
 }
 
@@ -174,18 +181,18 @@ func (c *Committer) AskedWithin(ms int64) bool {
 }
 
 // push queues a task, and reports whether the group's goroutine will find it without a wake.
-func (g *Group) push(p *Task) (awake bool) {
+func (g *taskGroup) push(t *Task) (awake bool) {
 	for {
-		p.next = g.newest.Load()
-		if g.newest.CompareAndSwap(p.next, p) {
+		t.next = g.newest.Load()
+		if g.newest.CompareAndSwap(t.next, t) {
 			return g.awake.Load()
 		}
 	}
 }
 
 // +checklocks:c.mu
-func (c *Committer) pushTo(g *Group, p *Task) {
-	if !g.push(p) {
+func (c *Committer) pushTo(g *taskGroup, t *Task) {
+	if !g.push(t) {
 		c.wake(g)
 	}
 }
@@ -193,7 +200,7 @@ func (c *Committer) pushTo(g *Group, p *Task) {
 // wake makes the goroutine of a group look at its queue, and reports whether it was parked.
 //
 // +checklocks:c.mu
-func (c *Committer) wake(g *Group) (parked bool) {
+func (c *Committer) wake(g *taskGroup) (parked bool) {
 	g.awake.Store(true)
 	switch {
 	case g.parked:
@@ -208,32 +215,32 @@ func (c *Committer) wake(g *Group) (parked bool) {
 }
 
 // +checklocks:c.mu
-func (c *Committer) pushDirect(p *Task) {
+func (c *Committer) pushDirect(t *Task) {
 	c.askedMs = c.now()
-	if g := p.group.Load(); g != nil {
+	if g := t.group.Load(); g != nil {
 		if g.direct == c.limit {
 			if g.held == nil {
-				g.held = p
+				g.held = t
 			} else {
-				g.lastHeld.next = p
+				g.lastHeld.next = t
 			}
-			g.lastHeld = p
+			g.lastHeld = t
 			return
 		}
 		g.direct++
-		p.share = g.number
+		t.share = g.number
 	}
 	if c.tail == nil {
-		c.head = p
+		c.head = t
 	} else {
-		c.tail.next = p
+		c.tail.next = t
 	}
-	c.tail = p
+	c.tail = t
 	c.unfinished++
 	switch {
-	case c.unfinished <= c.workers-c.parked: // one that is awake has yet to look at the queue
+	case c.unfinished <= c.workers-c.parked: // a worker that is awake will find it
 	case c.parked > 0:
-		c.parked-- // counted out here, so that the next push does not wake the same worker
+		c.parked-- // here, so that the next push does not count on the same worker
 		c.work.Signal()
 	case c.workers < c.limit*max(len(c.groups), 1):
 		c.workers++
@@ -241,25 +248,25 @@ func (c *Committer) pushDirect(p *Task) {
 	}
 }
 
-// Direct hands tasks[i] of a round to the workers; the round has no more to do with it.
-func (c *Committer) Direct(tasks []*Task, i int) {
+// direct hands tasks[i] of a round to the workers, and sets it to nil.
+func (c *Committer) direct(tasks []*Task, i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pushDirect(tasks[i])
 	tasks[i] = nil
 }
 
-// Pass hands tasks[i] of a round to the next round of another group, for this one commit.
-func (c *Committer) Pass(tasks []*Task, i int, to *Group) {
+// pass hands tasks[i] of a round to the next round of another group, for this one commit.
+func (c *Committer) pass(tasks []*Task, i int, to *taskGroup) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pushTo(to, tasks[i])
 	tasks[i] = nil
 }
 
-// TakeMore adds what was queued meanwhile to the running round of g, which calls it, and returns
+// takeMore adds what was queued meanwhile to the running round of g, which calls it, and returns
 // all tasks of that round.
-func (c *Committer) TakeMore(g *Group) []*Task {
+func (c *Committer) takeMore(g *taskGroup) []*Task {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.take(g)
@@ -269,21 +276,21 @@ func (c *Committer) TakeMore(g *Group) []*Task {
 // take moves the queue into the round, oldest first.
 //
 // +checklocks:c.mu
-func (c *Committer) take(g *Group) {
+func (c *Committer) take(g *taskGroup) {
 	c.askedMs = c.now()
 	from := len(g.tasks)
-	for p := g.newest.Swap(nil); p != nil; {
-		older := p.next
-		p.next = nil
-		p.state.CompareAndSwap(queued, running) // one that was passed on is running, or wanted again, already
-		g.tasks = append(g.tasks, p)
-		p = older
+	for t := g.newest.Swap(nil); t != nil; {
+		older := t.next
+		t.next = nil
+		t.state.CompareAndSwap(taskQueued, taskRunning) // one that another group has passed on is not queued
+		g.tasks = append(g.tasks, t)
+		t = older
 	}
 	slices.Reverse(g.tasks[from:])
 }
 
 // mayPark reports whether the queue is empty, and then withdraws the promise of awake.
-func (g *Group) mayPark() bool {
+func (g *taskGroup) mayPark() bool {
 	if g.newest.Load() == nil {
 		g.awake.Store(false)
 		if g.newest.Load() == nil {
@@ -297,7 +304,7 @@ func (g *Group) mayPark() bool {
 }
 
 // runGroup is the goroutine of a group.
-func (c *Committer) runGroup(g *Group) {
+func (c *Committer) runGroup(g *taskGroup) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
@@ -306,16 +313,16 @@ func (c *Committer) runGroup(g *Group) {
 			c.parkedAll.Broadcast()
 			if c.closed {
 				g.begun, g.parked = false, false
-				c.parked = 0 // woken without being counted out; who finds nothing to do counts itself in again, or ends
+				c.parked = 0 // all workers wake up, and each one parks again or ends
 				c.work.Broadcast()
 				return
 			}
 			g.work.Wait()
 			g.parked = false
 		}
-		if g.BeforeRound != nil {
+		if g.beforeRound != nil {
 			c.mu.Unlock()
-			g.BeforeRound()
+			g.beforeRound()
 			c.mu.Lock()
 		}
 		g.tasks = g.tasks[:0]
@@ -323,7 +330,7 @@ func (c *Committer) runGroup(g *Group) {
 		c.mu.Unlock()
 		began := time.Now()
 		g.commit(g.tasks)
-		if g.OwnFiles {
+		if g.ownFiles {
 			for range g.tasks {
 				observe(&c.counters.TaskSeconds, began)
 			}
@@ -332,26 +339,26 @@ func (c *Committer) runGroup(g *Group) {
 		}
 		c.mu.Lock()
 		nowMs := c.now()
-		for i, p := range g.tasks {
-			if g.tasks[i] = nil; p != nil {
-				c.finish(p, nowMs)
+		for i, t := range g.tasks {
+			if g.tasks[i] = nil; t != nil {
+				c.finish(t, nowMs)
 			}
 		}
 	}
 }
 
 // +checklocks:c.mu
-func (c *Committer) finish(p *Task, nowMs int64) {
-	if p.state.CompareAndSwap(running, idle) {
+func (c *Committer) finish(t *Task, nowMs int64) {
+	if t.state.CompareAndSwap(taskRunning, taskIdle) {
 		c.settled.Broadcast()
 		return
 	}
-	p.SinceMs.CompareAndSwap(0, nowMs)
-	p.state.Store(queued)
-	if g := p.group.Load(); g != nil {
-		c.pushTo(g, p)
+	t.SinceMs.CompareAndSwap(0, nowMs)
+	t.state.Store(taskQueued)
+	if g := t.group.Load(); g != nil {
+		c.pushTo(g, t)
 	} else {
-		c.pushDirect(p)
+		c.pushDirect(t)
 	}
 }
 
@@ -361,7 +368,7 @@ func (c *Committer) run() {
 	defer c.mu.Unlock()
 	for {
 		for c.head == nil {
-			if c.closed && !c.grouped() {
+			if c.closed && !c.groupsBusy() {
 				c.workers--
 				c.parkedAll.Broadcast()
 				return
@@ -372,32 +379,32 @@ func (c *Committer) run() {
 			}
 			c.work.Wait()
 		}
-		p := c.head
-		c.head, p.next = p.next, nil
+		t := c.head
+		c.head, t.next = t.next, nil
 		if c.head == nil {
 			c.tail = nil
 		}
-		p.state.CompareAndSwap(queued, running) // handed over by a round it is running, or wanted again, already
+		t.state.CompareAndSwap(taskQueued, taskRunning) // one that a round has handed over is not queued
 		c.mu.Unlock()
 		began := time.Now()
-		p.Commit()
+		t.Commit()
 		observe(&c.counters.TaskSeconds, began)
 		c.mu.Lock()
 		c.unfinished--
-		c.freeShare(p)
-		c.finish(p, c.now())
+		c.freeShare(t)
+		c.finish(t, c.now())
 	}
 }
 
-// freeShare gives the worker that p had to the next tasks of its group.
+// freeShare gives the worker of t to the next held tasks of its group.
 //
 // +checklocks:c.mu
-func (c *Committer) freeShare(p *Task) {
-	if p.share == 0 {
+func (c *Committer) freeShare(t *Task) {
+	if t.share == 0 {
 		return
 	}
-	g := c.groups[p.share-1]
-	p.share = 0
+	g := c.groups[t.share-1]
+	t.share = 0
 	g.direct--
 	for g.held != nil && g.direct < c.limit { // more than once if a task has moved to another group
 		next := g.held
@@ -406,10 +413,10 @@ func (c *Committer) freeShare(p *Task) {
 	}
 }
 
-// grouped says that a group has work, or may hand some over.
+// groupsBusy reports whether a group has work, and so may still hand some to the workers.
 //
 // +checklocks:c.mu
-func (c *Committer) grouped() bool {
+func (c *Committer) groupsBusy() bool {
 	for _, g := range c.groups {
 		if g.begun && !g.parked || g.newest.Load() != nil {
 			return true
@@ -418,10 +425,10 @@ func (c *Committer) grouped() bool {
 	return false
 }
 
-// working says that something is queued or running.
+// working reports whether a task is queued or running.
 //
 // +checklocks:c.mu
-func (c *Committer) working() bool { return c.grouped() || c.head != nil || c.parked < c.workers }
+func (c *Committer) working() bool { return c.groupsBusy() || c.head != nil || c.parked < c.workers }
 
 // Wait returns when nothing is queued or running.
 func (c *Committer) Wait() {
@@ -445,15 +452,15 @@ func (c *Committer) Close() {
 	}
 	c.parked = 0
 	c.work.Broadcast()
-	for c.workers > 0 || c.begun() {
+	for c.workers > 0 || c.groupsStarted() {
 		c.parkedAll.Wait()
 	}
 }
 
-// begun says that a group has a goroutine.
+// groupsStarted reports whether a group has a goroutine.
 //
 // +checklocks:c.mu
-func (c *Committer) begun() bool {
+func (c *Committer) groupsStarted() bool {
 	for _, g := range c.groups {
 		if g.begun {
 			return true
@@ -462,11 +469,11 @@ func (c *Committer) begun() bool {
 	return false
 }
 
-// Delay asks for a commit of p at dueMs (flush.ms).
-func (c *Committer) Delay(p *Task, dueMs int64) {
+// Delay asks for a commit of t at dueMs (flush.ms).
+func (c *Committer) Delay(t *Task, dueMs int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.delayed[p] = dueMs
+	c.delayed[t] = dueMs
 	c.delays.Store(int64(len(c.delayed)))
 	if c.timer == nil {
 		c.timer = time.AfterFunc(clock.FromMillis(dueMs-c.now()), c.due)
@@ -477,16 +484,16 @@ func (c *Committer) Delay(p *Task, dueMs int64) {
 	}
 }
 
-// due queues every delayed partition whose time has come.
+// due queues the delayed tasks whose deadline has passed.
 func (c *Committer) due() {
 	now := c.now()
 	var ready []*Task
 	c.mu.Lock()
 	c.timerMs = 0
-	for p, dueMs := range c.delayed {
+	for t, dueMs := range c.delayed {
 		if dueMs <= now {
-			ready = append(ready, p)
-			delete(c.delayed, p)
+			ready = append(ready, t)
+			delete(c.delayed, t)
 		} else if c.timerMs == 0 || dueMs < c.timerMs {
 			c.timerMs = dueMs
 		}
@@ -496,16 +503,16 @@ func (c *Committer) due() {
 		c.timer.Reset(clock.FromMillis(c.timerMs - now))
 	}
 	c.mu.Unlock()
-	for _, p := range ready {
-		c.Enqueue(p)
+	for _, t := range ready {
+		c.Enqueue(t)
 	}
 }
 
-// Settle returns when p is neither queued nor running.
-func (c *Committer) Settle(p *Task) {
+// Settle returns when t is neither queued nor running.
+func (c *Committer) Settle(t *Task) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for p.state.Load() != idle {
+	for t.state.Load() != taskIdle {
 		c.settled.Wait()
 	}
 }

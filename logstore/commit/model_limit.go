@@ -37,8 +37,8 @@ type Usage struct {
 	LimitedByBytes, LimitedByOperations time.Duration
 }
 
-// window is the load since the limit was last decided.
-type window struct {
+// loadWindow is the load since the limit was last decided.
+type loadWindow struct {
 	length, busy time.Duration
 	bytes, ops   int64
 	// The sums over the completed operations, as measured and as expected of an idle volume.
@@ -46,16 +46,16 @@ type window struct {
 }
 
 // Usage returns the load up to now.
-func (m *Model) Usage(now time.Duration) Usage {
+func (m *volumeModel) Usage(now time.Duration) Usage {
 	m.advance(now)
 	return m.usage
 }
 
-func (m *Model) count(kind OpKind, bytes int64, took time.Duration) {
+func (m *volumeModel) count(kind opKind, bytes int64, took time.Duration) {
 	m.usage.Bytes += bytes
 	m.usage.Operations++
 	latency := m.estimate.Latency
-	if kind == FileSync {
+	if kind == opFileSync {
 		latency *= syncRoundTrips
 	}
 	m.window.bytes += bytes
@@ -64,7 +64,7 @@ func (m *Model) count(kind OpKind, bytes int64, took time.Duration) {
 	m.window.expected += latency + m.estimate.timeOf(bytes)
 }
 
-func (m *Model) advanceWindow(passed time.Duration) {
+func (m *volumeModel) advanceWindow(passed time.Duration) {
 	w := &m.window
 	w.length += passed
 	if m.ops > 0 {
@@ -91,5 +91,5 @@ func (m *Model) advanceWindow(passed time.Duration) {
 	if bandwidth > 0 && rate > bandwidth {
 		m.addRate(rate)
 	}
-	*w = window{}
+	*w = loadWindow{}
 }

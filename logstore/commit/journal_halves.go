@@ -65,7 +65,7 @@ func (v *Pipeline) leastSpaceBytes() int64 {
 // +checklocks:v.mu
 func (v *Pipeline) wantedBytes() int64 {
 	logs := len(v.held[v.journal.Active()])
-	return min(HalfBytes(logs, v.active.usedBytes, v.Clock()-v.active.since), v.HalfBytes)
+	return min(halfBytesFor(logs, v.active.usedBytes, v.Clock()-v.active.since), v.HalfBytes)
 }
 
 // switchHalves goes on with the other half if nobody needs it. The worker is not busy.
@@ -147,7 +147,7 @@ func (v *Pipeline) filled() float64 {
 func (v *Pipeline) prepareHalf(half int, wantedBytes int64) {
 	v.background.writeBack(v.needed(half), v.filled)
 	v.mu.Lock()
-	grow := v.state == Ready && v.free(half)
+	grow := v.state == JournalReady && v.free(half)
 	v.mu.Unlock()
 	if grow {
 		v.reportGrowth(v.growInSteps(half, wantedBytes))
@@ -163,7 +163,7 @@ func (v *Pipeline) growInSteps(half int, wantedBytes int64) error {
 	}
 	grown := size
 	for grown < wantedBytes && !v.stopping.Load() {
-		step, ok := StepOfGrowth(float64(grown)/float64(wantedBytes), v.filled())
+		step, ok := growthStep(float64(grown)/float64(wantedBytes), v.filled())
 		if !ok {
 			break
 		}
@@ -189,7 +189,7 @@ func (v *Pipeline) growAtOnce(j *journal.Journal, half int, bytes int64) error {
 }
 
 func (v *Pipeline) writeZeros(j *journal.Journal, half int, bytes int64) error {
-	return v.meter.measure(Transfer, bytes, func() error { return j.WriteZeros(half, bytes) })
+	return v.meter.measure(opTransfer, bytes, func() error { return j.WriteZeros(half, bytes) })
 }
 
 // reportGrowth has the journal replaced after an error on a network volume, whose client may keep
@@ -201,7 +201,7 @@ func (v *Pipeline) reportGrowth(err error) {
 	v.Logger.Warn("cannot grow the commit journal", "dir", v.Dir, "error", err)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.Network && v.state == Ready {
-		v.state, v.failure = Failed, err
+	if v.Network && v.state == JournalReady {
+		v.state, v.failure = JournalFailed, err
 	}
 }

@@ -10,18 +10,18 @@ import (
 	"kaas/logstore/journal"
 )
 
-// State is the state of a pipeline's journal. Unless it is Ready, logs sync their own files.
-type State uint8
+// JournalState is the state of a pipeline's journal. Unless it is Ready, logs sync their own files.
+type JournalState uint8
 
 const (
-	// Missing means that the next commit has a journal made.
-	Missing State = iota
-	// Ready means that rounds write to it.
-	Ready
-	// Failed means that a write failed or its files were removed. It is replaced once no log needs it.
-	Failed
-	// Off means that the volume gets no journal, that a start has kept one, or that the store stops.
-	Off
+	// JournalMissing means that the next commit has a journal made.
+	JournalMissing JournalState = iota
+	// JournalReady means that rounds write to it.
+	JournalReady
+	// JournalFailed means that a write failed or its files were removed. It is replaced once no log needs it.
+	JournalFailed
+	// JournalOff means that the volume gets no journal, that a start has kept one, or that the store stops.
+	JournalOff
 )
 
 const (
@@ -47,12 +47,12 @@ func (v *Pipeline) ready() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch {
-	case v.state == Ready:
+	case v.state == JournalReady:
 		return true
 	case v.busy || v.Clock() < v.retryAt:
-	case v.state == Missing:
+	case v.state == JournalMissing:
 		v.startWorker(v.create)
-	case v.state == Failed:
+	case v.state == JournalFailed:
 		v.startWorker(v.retireInBackground)
 	}
 	v.space.state.Store(noJournal)
@@ -68,7 +68,7 @@ func (v *Pipeline) create() {
 		v.Logger.Warn("no commit journal: each partition's files are synced", "dir", v.Dir, "error", err)
 		return
 	}
-	v.state, v.journal, v.lastBlock = Ready, j, 0
+	v.state, v.journal, v.lastBlock = JournalReady, j, 0
 	v.active = activeHalf{since: v.Clock(), dueBytes: j.Size(0)}
 	v.mu.Unlock()
 	v.checkSpace(0) // not earlier: a round that finds no journal turns buffering off
@@ -113,7 +113,7 @@ func (v *Pipeline) CloseFailed() {
 	v.takeTurn()
 	defer v.turn.Unlock()
 	v.mu.Lock()
-	unused := v.state == Failed && !v.busy
+	unused := v.state == JournalFailed && !v.busy
 	v.mu.Unlock()
 	if !unused {
 		return
@@ -128,7 +128,7 @@ func (v *Pipeline) CloseFailed() {
 func (v *Pipeline) Retire() error { return v.retire(false) }
 
 func (v *Pipeline) retire(byWorker bool) error {
-	if v.Status().State == Failed {
+	if v.Status().State == JournalFailed {
 		for _, d := range v.needed(0, 1) {
 			v.background.writeBackWhole(d.log)
 		}
@@ -138,7 +138,7 @@ func (v *Pipeline) retire(byWorker bool) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch {
-	case v.state != Failed:
+	case v.state != JournalFailed:
 		return nil
 	case v.busy && !byWorker: // it may be writing to the files
 		return errors.New("the commit journal failed and is still being written back")
@@ -151,7 +151,7 @@ func (v *Pipeline) retire(byWorker bool) error {
 	if byWorker && !errors.Is(v.failure, errRemoved) {
 		v.retryAt = v.Clock() + createRetry
 	}
-	v.state, v.journal, v.failure = Missing, nil, nil
+	v.state, v.journal, v.failure = JournalMissing, nil, nil
 	v.Logger.Info("commit journal removed after its failure", "dir", v.Dir)
 	return nil
 }
@@ -186,8 +186,8 @@ func (v *Pipeline) Stop(remove bool) error {
 	}
 	v.mu.Lock()
 	j, failure := v.journal, v.failure
-	needed := v.state == Failed && (!v.free(0) || !v.free(1))
-	v.state, v.journal = Off, nil
+	needed := v.state == JournalFailed && (!v.free(0) || !v.free(1))
+	v.state, v.journal = JournalOff, nil
 	v.mu.Unlock()
 	switch {
 	case j == nil:

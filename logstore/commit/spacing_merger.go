@@ -12,15 +12,15 @@ const (
 	maxSkippedRounds = 256
 )
 
-// Merger decides whether a round waits for the producers that the previous round has answered.
+// roundMerger decides whether a round waits for the producers that the previous round has answered.
 //
 // Producers with a fixed number of requests in flight fall into two groups: one is being written
 // while the other arrives. Each request then takes two writes. If the answered group comes back in
 // less than the time of a write, waiting for it merges both, and each request takes one write.
 //
 // A load that does not depend on the answers cannot bring a round's worth of appends in less than a
-// round, so its waits time out, and the Merger stops. The zero value is ready.
-type Merger struct {
+// round, so its waits time out, and the roundMerger stops. The zero value is ready.
+type roundMerger struct {
 	taken, lastRound int64 // appends: the total at the start of the last round, and its own
 	expected         int64 // the total once the answered producers are back
 	deadline         time.Duration
@@ -32,7 +32,7 @@ type Merger struct {
 
 // Answered notes that a round has written so many bytes, and is about to answer. appends is a
 // running total. The volume can write those bytes back during a wait, which makes it worth longer.
-func (m *Merger) Answered(now time.Duration, appends, bytes int64, e Estimate) {
+func (m *roundMerger) Answered(now time.Duration, appends, bytes int64, e Estimate) {
 	if e.Latency < minMergeLatency {
 		return
 	}
@@ -41,7 +41,7 @@ func (m *Merger) Answered(now time.Duration, appends, bytes int64, e Estimate) {
 }
 
 // Wait returns for how long at most the round that could start now waits for a total of appends.
-func (m *Merger) Wait(now time.Duration, appends int64) (timeout time.Duration, total int64) {
+func (m *roundMerger) Wait(now time.Duration, appends int64) (timeout time.Duration, total int64) {
 	if appends >= m.expected || now >= m.deadline {
 		return 0, 0
 	}
@@ -54,7 +54,7 @@ func (m *Merger) Wait(now time.Duration, appends int64) (timeout time.Duration, 
 }
 
 // Started notes the start of a round. inTime says that a wait before it did not time out.
-func (m *Merger) Started(appends int64, inTime bool) {
+func (m *roundMerger) Started(appends int64, inTime bool) {
 	switch {
 	case !m.waited:
 	case inTime:
@@ -75,4 +75,4 @@ func (m *Merger) Started(appends int64, inTime bool) {
 }
 
 // Merging reports whether rounds wait with success. The volume is then idle after each of them.
-func (m *Merger) Merging() bool { return m.merging }
+func (m *roundMerger) Merging() bool { return m.merging }

@@ -46,27 +46,28 @@ func (e *End) Pending(c *Commit, onVolume bool) Pending {
 	e.unflushed, e.flushDueMs = 0, 0
 	unnamed := e.dirUnsynced || e.dirSyncing
 	if e.log.Err() != nil || e.Offset() == e.Durable() && !unnamed {
-		return Nothing
+		return NothingPending
 	}
 	segments, from := e.log.Segments().From(e.committedTo)
 	if unnamed || !onVolume || len(segments) == 0 || len(segments) > len(c.Pieces) {
-		return Files
+		return FilesPending
 	}
 	c.End = e.Point()
 	for i, g := range segments {
 		if !g.Acquire() {
 			panic("logstore: a segment of the list has no reference") // the list holds one, and mu is held
 		}
-		c.Pieces[i] = Piece{Segment: g, To: g.SizeBytes.Load(), EndOffset: g.EndOffset.Load()}
+		c.Pieces[i] = segmentRange{Segment: g, To: g.SizeBytes.Load(), EndOffset: g.EndOffset.Load()}
 	}
 	c.Pieces[0].From = from
-	return Batches
+	return BatchesPending
 }
 
 // Journaled ends a commit that the journal has made durable.
 func (e *End) Journaled(end Point) Result { return e.committed(end, false) }
 
-// committed records that everything below end is durable; inFiles: in the log's own files.
+// committed records that all records below end are durable. inFiles says that they are so in the
+// log's own files, and not only in the journal.
 func (e *End) committed(end Point, inFiles bool) Result {
 	contain.Point("commit", e.log.Topic())
 	e.mu.Lock()

@@ -67,7 +67,7 @@ func (v *Pipeline) inJournal(members []*Member) (found []*Member, err error) {
 			found = append(found, m)
 		}
 	}
-	if len(found) > 0 && v.state == Failed {
+	if len(found) > 0 && v.state == JournalFailed {
 		return nil, fmt.Errorf("the commit journal failed: %w", v.failure)
 	}
 	return found, nil

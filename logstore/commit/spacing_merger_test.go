@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// mergedRounds commits appends, and waits as a Merger says unless it is off.
+// mergedRounds commits appends, and waits as a roundMerger says unless it is off.
 type mergedRounds struct {
 	*volume
-	merger          Merger
+	merger          roundMerger
 	off, running    bool
 	answered        func()
 	appends, taken  int64
@@ -49,7 +49,7 @@ func (r *mergedRounds) commit(inTime bool) {
 	count := r.appends - r.taken
 	r.taken, r.total = r.appends, 0
 	r.rounds++
-	r.do(JournalWrite, count*1000, func() {
+	r.do(opJournalWrite, count*1000, func() {
 		r.merger.Answered(r.now, r.appends, count*1000, r.model.Estimate())
 		for range count {
 			r.answered()

@@ -35,13 +35,13 @@ func TestRounds(t *testing.T) {
 		l.committed.Store(l.appended.Load())
 		l.running.Store(false)
 	}
-	var groups []*Group
+	var groups []*taskGroup
 	for range 2 {
-		groups = append(groups, c.NewGroup(func(round []*Task) {
+		groups = append(groups, c.newGroup(func(round []*Task) {
 			for i, task := range round {
 				l := task.Owner.(*log)
 				if n := l.appended.Load(); n%3 == 0 {
-					c.Direct(round, i)
+					c.direct(round, i)
 					continue
 				}
 				byRounds.Add(1)
@@ -53,7 +53,7 @@ func TestRounds(t *testing.T) {
 		l := &logs[i]
 		l.task.Owner, l.task.Commit = l, func() { alone.Add(1); commit(l) }
 		if i%5 > 0 { // the others have no group
-			c.SetGroup(&l.task, groups[i%2])
+			c.setGroup(&l.task, groups[i%2])
 		}
 	}
 	var work sync.WaitGroup
@@ -63,7 +63,7 @@ func TestRounds(t *testing.T) {
 				logs[i].appended.Add(1)
 				c.Enqueue(&logs[i].task)
 				if i%7 == 0 {
-					c.SetGroup(&logs[i].task, groups[(i+1)%2])
+					c.setGroup(&logs[i].task, groups[(i+1)%2])
 				}
 			}
 			c.Settle(&logs[i].task)
@@ -96,13 +96,13 @@ func TestOneRoundForAll(t *testing.T) {
 	t.Parallel()
 	c := NewCommitter(1, func() int64 { return 1 }, &Counters{})
 	began, proceed := make(chan int, 10), make(chan struct{})
-	g := c.NewGroup(func(round []*Task) {
+	g := c.newGroup(func(round []*Task) {
 		began <- len(round)
 		<-proceed
 	})
 	tasks := make([]Task, 50)
 	for i := range tasks {
-		c.SetGroup(&tasks[i], g)
+		c.setGroup(&tasks[i], g)
 	}
 	c.Enqueue(&tasks[0])
 	if n := <-began; n != 1 {
@@ -131,7 +131,7 @@ func TestWaitIsTimedWhileTheRestOfARoundHangs(t *testing.T) {
 	defer c.Close()
 	answered, proceed := make(chan struct{}, 2), make(chan struct{})
 	var task Task
-	c.SetGroup(&task, c.NewGroup(func([]*Task) {
+	c.setGroup(&task, c.newGroup(func([]*Task) {
 		task.SinceMs.Store(0)
 		answered <- struct{}{}
 		<-proceed

@@ -17,7 +17,7 @@ func (v *Pipeline) Keep(c *journal.Contents) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.kept = c
-	v.state = Off
+	v.state = JournalOff
 	v.lastBlock = math.MaxUint64 // the start has applied all of them
 }
 
@@ -26,7 +26,7 @@ func (v *Pipeline) Keep(c *journal.Contents) {
 func (v *Pipeline) KeepUntilSynced(c *journal.Contents, logs []Log) {
 	v.Keep(c)
 	for _, log := range logs {
-		v.keptFor = append(v.keptFor, debt{log, log.End()})
+		v.keptFor = append(v.keptFor, unsyncedLog{log, log.End()})
 	}
 }
 
@@ -81,7 +81,7 @@ func (v *Pipeline) removeKept() error {
 	defer v.mu.Unlock()
 	v.kept, v.lastBlock = nil, 0
 	if v.HalfBytes > 0 {
-		v.state = Missing
+		v.state = JournalMissing
 	}
 	return nil
 }

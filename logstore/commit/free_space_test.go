@@ -23,7 +23,7 @@ func TestRoundDuringTheJournalsCreationLeavesBufferingOn(t *testing.T) {
 	began := time.Now()
 	clock := func() time.Duration { return time.Since(began) }
 	v := &Pipeline{
-		Options: Options{
+		PipelineOptions: PipelineOptions{
 			FS:        mem,
 			Dir:       "/data",
 			Logger:    slog.New(slog.DiscardHandler),
@@ -43,7 +43,7 @@ func TestRoundDuringTheJournalsCreationLeavesBufferingOn(t *testing.T) {
 	})
 	v.workers.Wait()
 
-	if state := v.Status().State; state != Ready || !v.Buffers() {
+	if state := v.Status().State; state != JournalReady || !v.Buffers() {
 		t.Errorf("the journal's state is %d; appends are buffered: %v", state, v.Buffers())
 	}
 }

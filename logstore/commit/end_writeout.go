@@ -7,7 +7,7 @@ import (
 	"kaas/logstore/segment"
 )
 
-// WriteOut sends up to maxBytes of the active segment to the volume, as commit.Log describes. After
+// WriteOut sends up to maxBytes of the active segment to the volume, as Log describes. After
 // an error the caller takes the log offline.
 func (e *End) WriteOut(needed Point, maxBytes int64) (bytes int64, err error) {
 	err = e.onActiveFile(func(g *segment.Segment) (err error) {
