@@ -1,8 +1,10 @@
-// Package journal is the commit journal of a log directory: two files that hold, in blocks, what many partitions appended,
-// so that one sync makes it durable before their own files are synced. Bytes and crash procedure: docs/dev/formats/journal.md.
+// Package journal reads and writes the commit journal of a log directory. Its two files, the halves,
+// hold blocks of what many partitions have appended. One write of a block makes all of that durable
+// before the partitions' own files are synced. docs/dev/formats/journal.md has the format.
 //
-// It is not the group commit: which partition takes part, when a half may be used again and what a failure means is
-// logstore's. It knows no segment but by its file name.
+// Package commit decides what goes into a [Journal], and when a half is reused. After a crash, [Load]
+// returns the [Contents] to replay. [ReadSealed] does the same for the directory of another broker.
+// An [UnwrittenError] describes the batches for which a replay has found no space.
 //
-// It owns no goroutine and has no lock: a Journal belongs to one caller at a time.
+// The package has no goroutine and no lock. A Journal belongs to one caller at a time.
 package journal

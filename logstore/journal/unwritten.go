@@ -8,6 +8,12 @@ import (
 	"kaas/internal/vfs"
 )
 
+// This file handles committed batches that a replay cannot write because the volume is full.
+//
+// Their log must open anyway, or retention could not free the space that they wait for. So the
+// recovery reads the log through an overlay, as if the file had them, and then gives them to the
+// active segment as buffered bytes. The journal stays until they are synced.
+
 // UnwrittenError is the result of a replay that has written and synced all but the last batches of a log.
 type UnwrittenError struct {
 	File     string
@@ -33,13 +39,13 @@ func (e *UnwrittenError) Overlay(fsys vfs.FS) vfs.FS { return overlayFS{fsys, e}
 
 type overlayFS struct {
 	vfs.FS
-	rest *UnwrittenError
+	unwritten *UnwrittenError
 }
 
 func (o overlayFS) Stat(name string) (vfs.Entry, error) {
 	entry, err := o.FS.Stat(name)
-	if err == nil && name == o.rest.File {
-		entry.SizeBytes = o.rest.End()
+	if err == nil && name == o.unwritten.File {
+		entry.SizeBytes = o.unwritten.End()
 	}
 	return entry, err
 }
@@ -47,30 +53,30 @@ func (o overlayFS) Stat(name string) (vfs.Entry, error) {
 // OpenFile leaves a direct read alone, since that asks what the disk has.
 func (o overlayFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 	f, err := o.FS.OpenFile(name, flag)
-	if err != nil || name != o.rest.File || flag&vfs.Direct != 0 {
+	if err != nil || name != o.unwritten.File || flag&vfs.Direct != 0 {
 		return f, err
 	}
-	return overlayFile{f, o.rest}, nil
+	return overlayFile{f, o.unwritten}, nil
 }
 
 // Rename refuses to set the file aside or to replace it, which would leave the batches behind.
 func (o overlayFS) Rename(from, to string) error {
-	if from == o.rest.File || to == o.rest.File {
-		return o.rest
+	if from == o.unwritten.File || to == o.unwritten.File {
+		return o.unwritten
 	}
 	return o.FS.Rename(from, to)
 }
 
 type overlayFile struct {
 	vfs.File
-	rest *UnwrittenError
+	unwritten *UnwrittenError
 }
 
-func (f overlayFile) Size() (int64, error) { return f.rest.End(), nil }
+func (f overlayFile) Size() (int64, error) { return f.unwritten.End(), nil }
 
 // inFile returns the part of p that lies before the batches.
 func (f overlayFile) inFile(p []byte, at int64) []byte {
-	return p[:min(max(f.rest.Position-at, 0), int64(len(p)))]
+	return p[:min(max(f.unwritten.Position-at, 0), int64(len(p)))]
 }
 
 func (f overlayFile) ReadAt(p []byte, at int64) (int, error) {
@@ -78,8 +84,8 @@ func (f overlayFile) ReadAt(p []byte, at int64) (int, error) {
 	if err != nil || n == len(p) {
 		return n, err
 	}
-	from := min(at+int64(n), f.rest.End()) - f.rest.Position
-	n += copy(p[n:], f.rest.Batches[from:])
+	from := min(at+int64(n), f.unwritten.End()) - f.unwritten.Position
+	n += copy(p[n:], f.unwritten.Batches[from:])
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -96,8 +102,8 @@ func (f overlayFile) WriteAt(p []byte, at int64) (int, error) {
 
 // Truncate refuses to cut the log. The repair of such damage waits for space.
 func (f overlayFile) Truncate(size int64) error {
-	if size != f.rest.End() {
-		return f.rest
+	if size != f.unwritten.End() {
+		return f.unwritten
 	}
 	return nil
 }

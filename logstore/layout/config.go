@@ -2,7 +2,7 @@ package layout
 
 import "kaas/codec/batch"
 
-// Config is the effective configuration of one partition, in Kafka's units.
+// Config is the effective configuration of one partition, in Kafka's units. meta/config computes it.
 type Config struct {
 	SegmentBytes         int32
 	IndexIntervalBytes   int32

@@ -1,7 +1,6 @@
-// Package layout is the names of files and directories below log.dirs, Kafka's except where marked ours, and how to read them,
-// as docs/dev/formats/directory.md lists them.
+// Package layout has what all packages of the log store share: the names of the files and
+// directories below log.dirs, and the [Config] of a partition.
 //
-// It touches no file, and it does not know what a file means or when it may go; logstore does.
-//
-// It owns no goroutines and has no locks.
+// The names are Kafka's unless they are marked as ours. docs/dev/formats/directory.md lists them. The
+// package builds and parses names, and does no I/O.
 package layout

@@ -1,8 +1,13 @@
-// Package logfile reads a .log file batch by batch, as docs/dev/formats/log.md describes it: for recovery, for lookups and for
-// compaction.
+// Package logfile reads the batches of a .log file, whose format is in docs/dev/formats/log.md. It
+// has three readers:
 //
-// It is not the fetch path, which hands bytes on without looking at them, and it knows no segment, no index and no
-// partition.
+//   - [HeaderWalk] and [EachHeader] read only batch headers, from a map or a descriptor, and can
+//     refuse to wait for the disk. Fetch uses them to find an offset.
+//   - [Scanner] reads batches in order, and stops at the first bad one.
+//   - [Walker] verifies each checksum in constant memory, and finds the intact batches after damage.
+//     Recovery, the scrub and kaas doctor use it.
 //
-// It owns no goroutines and has no locks. A Scanner belongs to one goroutine and does not own its file.
+// [Resident] and [SizeMarks] tell whether bytes are in the page cache, and [Load] brings them there.
+//
+// Nothing here changes a file. A reader belongs to one goroutine, and does not close its file.
 package logfile

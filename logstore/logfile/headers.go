@@ -16,11 +16,11 @@ import (
 // ErrWouldBlock says that a read has to wait for a disk.
 var ErrWouldBlock = errors.New("read would block")
 
-// lookBytes is what a lookup reads of a header: base offset, length, epoch, magic, CRC, attributes, last offset delta.
-const lookBytes = 27
+// lookupBytes is what a lookup reads of a header: base offset, length, epoch, magic, CRC, attributes, last offset delta.
+const lookupBytes = 27
 
-// HeaderWalk reads batch headers one after the other. It lives on the stack; one pread serves all headers of small batches
-// that lie in its window. What lies in Mem needs none.
+// HeaderWalk reads batch headers in order, and does not allocate. One pread serves all headers
+// within its window, and those in Mem need none.
 type HeaderWalk struct {
 	FD     int
 	NoWait bool
@@ -33,17 +33,17 @@ type HeaderWalk struct {
 
 // Header returns the offsets and the size of the batch at position at.
 func (w *HeaderWalk) Header(at int64) (baseOffset, lastOffset, size int64, err error) {
-	if in := at - w.MemAt; in >= 0 && in+lookBytes <= int64(len(w.Mem)) {
-		return header(w.Mem[in:][:lookBytes])
+	if in := at - w.MemAt; in >= 0 && in+lookupBytes <= int64(len(w.Mem)) {
+		return parseHeader(w.Mem[in:][:lookupBytes])
 	}
-	if at < w.start || at+lookBytes > w.start+int64(w.fill) {
+	if at < w.start || at+lookupBytes > w.start+int64(w.fill) {
 		n, err := pread(w.FD, w.window[:], at, w.NoWait)
 		if err != nil {
 			return 0, 0, 0, err
 		}
 		w.start, w.fill = at, n
 	}
-	return header(w.window[at-w.start:][:lookBytes])
+	return parseHeader(w.window[at-w.start:][:lookupBytes])
 }
 
 // headerBefore is Header for batches that end at position end. A position too close to it comes
@@ -55,9 +55,11 @@ func (w *HeaderWalk) headerBefore(at, end int64) (baseOffset, lastOffset, size i
 	return w.Header(at)
 }
 
-// Find looks for the first batch that ends at or after offset, from the batch at position at on; it answers end when there
-// is none. ErrTorn: there is no batch at some position, offsets do not grow (no checksum covers them), or an index named a batch
-// that begins behind the offset. The file's batches lie in [first, limit).
+// Find returns the first batch from position at on that ends at or after offset, or end if there is
+// none. The file's offsets lie in [first, limit).
+//
+// The error is ErrTorn if a position has no batch, if the offsets do not ascend, or if the first
+// batch begins after offset, which shows a wrong index entry.
 func (w *HeaderWalk) Find(at, offset, end, first, limit int64) (position, size int64, err error) {
 	if w.Mem != nil && vfs.ReadMapped(func() { position, size, err = w.find(at, offset, end, first, limit) }) == nil {
 		return position, size, err
@@ -85,7 +87,7 @@ func (w *HeaderWalk) find(at, offset, end, first, limit int64) (position, size i
 			continue
 		}
 		gap := base > offset || before > -2 && base != before+1
-		if gap && at+size < end { // compaction leaves gaps; a flipped bit one that what follows does not bear out
+		if gap && at+size < end { // the next batch tells a gap by compaction from a flipped bit
 			if next, _, _, err := w.headerBefore(at+size, end); err != nil || next <= last {
 				return at, 0, gapError(err, at, base, next)
 			}
@@ -128,18 +130,16 @@ func (w *HeaderWalk) wholeBefore(end, stop int64) (int64, error) {
 	}
 }
 
-func header(b []byte) (baseOffset, lastOffset, size int64, err error) {
-	size = int64(int32(binary.BigEndian.Uint32(b[8:]))) + batch.LogOverheadBytes
-	if size < batch.HeaderBytes || b[16] != 2 {
-		return 0, 0, 0, fmt.Errorf("%w: batch of %d bytes, magic %d", ErrTorn, size, int8(b[16]))
+func parseHeader(b []byte) (baseOffset, lastOffset, size int64, err error) {
+	size = int64(int32(binary.BigEndian.Uint32(b[lengthAt:]))) + batch.LogOverheadBytes
+	if size < batch.HeaderBytes || b[magicAt] != 2 {
+		return 0, 0, 0, fmt.Errorf("%w: batch of %d bytes, magic %d", ErrTorn, size, int8(b[magicAt]))
 	}
 	baseOffset = int64(binary.BigEndian.Uint64(b))
-	return baseOffset, baseOffset + int64(int32(binary.BigEndian.Uint32(b[23:]))), size, nil
+	return baseOffset, baseOffset + int64(int32(binary.BigEndian.Uint32(b[lastOffsetDeltaAt:]))), size, nil
 }
 
-const rwfNoWait = 0x8 // RWF_NOWAIT: EAGAIN when the page is not in memory
-
-// pread reads at least lookBytes and at most len(b). It calls the kernel directly: an io interface would move b to the heap,
+// pread reads at least lookupBytes and at most len(b). It calls the kernel directly: an io interface would move b to the heap,
 // once per fetch.
 func pread(fd int, b []byte, at int64, noWait bool) (int, error) {
 	for {
@@ -147,16 +147,16 @@ func pread(fd int, b []byte, at int64, noWait bool) (int, error) {
 		var errno unix.Errno
 		if noWait {
 			v := unix.Iovec{Base: &b[0], Len: uint64(len(b))}
-			n, _, errno = unix.Syscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&v)), 1, uintptr(at), 0, rwfNoWait)
+			n, _, errno = unix.Syscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&v)), 1, uintptr(at), 0, unix.RWF_NOWAIT)
 		} else {
 			n, _, errno = unix.Syscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), uintptr(at), 0, 0)
 		}
 		switch errno {
 		case 0:
-			if n < lookBytes {
+			if n < lookupBytes {
 				if noWait && n > 0 {
 					noWait = false // the header straddles a page that is not there, or the file ends: find out
-					if _, err := pread(fd, b[:lookBytes], at+lookBytes-1, true); err == ErrWouldBlock {
+					if _, err := pread(fd, b[:lookupBytes], at+lookupBytes-1, true); err == ErrWouldBlock {
 						return 0, ErrWouldBlock
 					}
 					continue
@@ -176,4 +176,43 @@ func pread(fd int, b []byte, at int64, noWait bool) (int, error) {
 			return 0, errno
 		}
 	}
+}
+
+// EachHeader calls visit with the header of each batch in length bytes from position at, until it returns false. The
+// bytes are mem, or are read from fd if that is nil. Offsets must ascend and stay below limit.
+func EachHeader(fd int, at int64, length int, mem []byte, limit int64, noWait bool, visit func(header batch.View) bool) error {
+	var window []byte
+	before := int64(-1)
+	for left, ahead := int64(length), mem; left > 0; {
+		if len(ahead) < batch.HeaderBytes {
+			if mem != nil || left < batch.HeaderBytes {
+				return fmt.Errorf("%w: %d bytes are left for a batch", ErrTorn, left)
+			}
+			if window == nil {
+				window = make([]byte, len(HeaderWalk{}.window))
+			}
+			n, err := pread(fd, window, at, noWait)
+			switch {
+			case err != nil:
+				return err
+			case n < batch.HeaderBytes && noWait:
+				return ErrWouldBlock
+			case n < batch.HeaderBytes:
+				return io.ErrUnexpectedEOF
+			}
+			ahead = window[:n]
+		}
+		first, last, size, err := parseHeader(ahead)
+		if err != nil {
+			return err
+		}
+		if first <= before || last < first || last >= limit || size > left {
+			return fmt.Errorf("%w: offsets %d to %d behind %d, %d bytes of %d", ErrTorn, first, last, before, size, left)
+		}
+		if !visit(ahead[:batch.HeaderBytes]) {
+			break
+		}
+		before, at, left, ahead = last, at+size, left-size, ahead[min(size, int64(len(ahead))):]
+	}
+	return nil
 }

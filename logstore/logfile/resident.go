@@ -11,11 +11,9 @@ const (
 	// If at most one in coldMissingPart of the pages ahead of a read is missing, the read has met a hole
 	// in a cached segment, and only that read leaves the event loop.
 	coldMissingPart = 8
-	// populateStepBytes of a cold read are brought into memory before the processor is offered to whoever waits for it.
+	// A cold read yields the CPU after each populateStepBytes.
 	populateStepBytes = 64 << 10
 )
-
-const pageBytes = 4096
 
 // Resident says whether length bytes of a file (mem: their map, or nil) are in memory, without touching them.
 func Resident(fd int, offset int64, length int, mem []byte) bool {
@@ -23,9 +21,9 @@ func Resident(fd int, offset int64, length int, mem []byte) bool {
 		return true
 	}
 	if mem == nil {
-		var b [lookBytes]byte
+		var b [lookupBytes]byte
 		_, first := pread(fd, b[:], offset, true)
-		_, last := pread(fd, b[:], max(offset, offset+int64(length)-lookBytes), true)
+		_, last := pread(fd, b[:], max(offset, offset+int64(length)-lookupBytes), true)
 		return first != ErrWouldBlock && last != ErrWouldBlock
 	}
 	return lacksAtMost(mem, 0)
@@ -86,12 +84,13 @@ func Load(fd int, offset int64, length int, mem []byte) error {
 			return io.ErrUnexpectedEOF
 		}
 		at += max(n, 0)
-		giveWay()
+		yieldCPU()
 	}
 	return nil
 }
 
-// populateMap says whether the kernel knows how to (Linux 5.14 and later).
+// populateMap loads the pages of a map. It returns false if that fails, as it does before Linux
+// 5.14.
 func populateMap(mem []byte) bool {
 	start, left := pages(mem)
 	for left > 0 {
@@ -102,17 +101,18 @@ func populateMap(mem []byte) bool {
 		touch(start, n)
 		start += uintptr(n)
 		left -= n
-		giveWay()
+		yieldCPU()
 	}
 	return true
 }
 
-// touch reads a byte of each page. What a disk has brought no processor has seen: in a virtual machine whose memory is not all backed by its
-// host's, the first load of each page waits for the host, 3 to 5 ms a MiB (docs/dev/network.md), and the copy into the
-// socket would do it, on an event loop. The kernel reads them: a page that is gone is an error, which the send will meet again and report, and
-// a wait for it is one in a system call. A sandbox that does not allow the call costs the time of that copy only.
-// The pages are the call's local side, which is a plain load each; of the remote side each piece is looked up and pinned.
-// It answers how many pages were read.
+// touch reads one byte of each page, and returns the number of pages that it has read.
+//
+// In a virtual machine, the first access to a page that the disk has filled may wait for the host,
+// 3 to 5 ms for each MiB (docs/dev/network.md). Otherwise the copy into the socket would wait for
+// that on an event loop. The kernel does the reads, so a page that is gone gives an error instead
+// of SIGBUS. The pages are the local side of process_vm_writev, because the remote side would be
+// pinned page by page. If a sandbox forbids the call, only the copy is slower.
 func touch(start uintptr, n int) int {
 	var each [len(touched)]unix.RemoteIovec // laid out as an iovec
 	count := min((n+pageBytes-1)/pageBytes, len(each))
@@ -133,5 +133,5 @@ var (
 	touched [populateStepBytes / pageBytes]byte
 )
 
-// giveWay can't fail.
-func giveWay() { _, _, _ = unix.Syscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
+// yieldCPU lets a waiting thread run. It cannot fail.
+func yieldCPU() { _, _, _ = unix.Syscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }

@@ -10,7 +10,8 @@ import (
 	"kaas/internal/vfs"
 )
 
-const windowPageBytes = vfs.DirectAlignment
+// pageBytes is the size of a page of memory, and the alignment of direct reads.
+const pageBytes = vfs.DirectAlignment
 
 // window reads a file through one buffer. Its reads are aligned, so the file may be open with O_DIRECT.
 type window struct {
@@ -28,14 +29,14 @@ type window struct {
 // from returns the buffered bytes from a position on, at least n of them. They lie within the file.
 func (w *window) from(at int64, n int) []byte {
 	if at < w.start || at+int64(n) > w.start+int64(len(w.bytes)) {
-		w.load(at &^ (windowPageBytes - 1))
+		w.load(at &^ (pageBytes - 1))
 	}
 	return w.bytes[at-w.start:]
 }
 
 func (w *window) load(start int64) {
 	// A start may look at thousands of small files.
-	if want := int(min(limits.ScanBufferBytes, (w.size+windowPageBytes-1)&^(windowPageBytes-1))); len(w.buffer) < want {
+	if want := int(min(limits.ScanBufferBytes, (w.size+pageBytes-1)&^(pageBytes-1))); len(w.buffer) < want {
 		w.buffer = vfs.AlignedBytes(want)
 	}
 	w.start, w.bytes = start, w.buffer[:min(int64(len(w.buffer)), w.size-start)]
@@ -52,8 +53,8 @@ func (w *window) load(start int64) {
 
 // loadPages reads around bad sectors.
 func (w *window) loadPages() error {
-	for at := 0; at < len(w.bytes); at += windowPageBytes {
-		page := w.bytes[at:min(at+windowPageBytes, len(w.bytes))]
+	for at := 0; at < len(w.bytes); at += pageBytes {
+		page := w.bytes[at:min(at+pageBytes, len(w.bytes))]
 		if err := w.read(page, w.start+int64(at)); errors.Is(err, syscall.EIO) {
 			clear(page)
 			w.unreadable = true
@@ -67,12 +68,12 @@ func (w *window) loadPages() error {
 // read fills b, whose capacity reaches to the end of its last page. What the file lacks counts as
 // zeros, because a running broker truncates a failed write.
 func (w *window) read(b []byte, at int64) error {
-	n, err := w.file.ReadAt(b[:(len(b)+windowPageBytes-1)&^(windowPageBytes-1)], at)
+	n, err := w.file.ReadAt(b[:(len(b)+pageBytes-1)&^(pageBytes-1)], at)
 	if n >= len(b) {
 		return nil
 	}
 	clear(b[n:])
-	if err == io.EOF || n%windowPageBytes != 0 && vfs.Refused(err) {
+	if err == io.EOF || n%pageBytes != 0 && vfs.Refused(err) {
 		return nil
 	}
 	return err

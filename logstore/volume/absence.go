@@ -19,11 +19,10 @@ import (
 	"kaas/logstore/layout"
 )
 
-// MERGED absence records why records are no longer on a volume. A backup follows the volume,
-// and could not otherwise tell a deletion from a loss. Each note is an empty file below layout.BucketName,
-// which exists only on a volume that has been backed up. docs/dev/formats/backup.md lists the names.
-//
-// It owns no goroutines and no locks.
+// This file records why records are no longer on a volume. A backup follows the volume, and could
+// not otherwise tell a deletion from a loss. Each note is an empty file below layout.BucketName,
+// which exists only on a volume that has been backed up. docs/dev/formats/backup.md lists the
+// names.
 
 const (
 	purgedName = "purged"
@@ -85,7 +84,7 @@ func (n Absences) Enable() error {
 	return nil
 }
 
-// Prepare makes the directories of the notes while there is room. A note itself needs no block.
+// Prepare makes the directories of the notes while there is space. A note itself needs no block.
 func (n Absences) Prepare() error {
 	for _, name := range []string{purgedName, lostName} {
 		if err := n.Volume.MakeDir(filepath.Join(n.Dir, name)); err != nil && !vfs.IsFull(err) {

@@ -1,11 +1,14 @@
-// Package volume is a log directory as a whole, an element of log.dirs: its lock, its meta.properties, what its checkpoint
-// files said at the start, which partition directories are in it, which log directories are missing, and moves between two of them
-// that a stop interrupted.
-// docs/dev/formats/directory.md has the names.
+// Package volume manages each log directory, an element of log.dirs, as a whole. It does not open the
+// partitions in it. docs/dev/formats/directory.md describes the files.
 //
-// It is not what is in a partition's directory (recovery, logstore), and it decides nothing about topics.
+//   - [Dir] has the lock, meta.properties, the checkpoints as they were at the start, and the list
+//     of partitions that should be there.
+//   - [Known] tracks which log directories hold partitions, and which of those are missing.
+//   - [Strays] finds the partition directories that were set aside.
+//   - [SettleMoves] finishes or undoes the moves between log directories that a stop interrupted.
+//   - [FenceGuard] stops all writes once another broker has taken over on a shared volume.
+//   - [Absences] tell a backup whether records were deleted or lost.
 //
-// It owns no goroutines. A Dir's fields are immutable once OpenAll has returned; sharedSync.turn is held across one sync of
-// the directory and comes before sharedSync.mu, and who waits for it holds no other lock of these. Known.mu and
-// Strays.mu are leaves.
+// The fields of a Dir are immutable once [OpenAll] has returned. sharedSync.turn is held during a sync
+// of the directory, and is taken before sharedSync.mu. No lock is taken under Known.mu or Strays.mu.
 package volume

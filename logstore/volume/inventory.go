@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"path/filepath"
 	"strings"
@@ -175,4 +176,10 @@ func (d *Dir) WriteInventory(entries map[checkpoint.Key]Listed) error {
 	defer d.inventory.mu.Unlock()
 	d.inventory.entries = entries
 	return nil
+}
+
+// ReadListed returns the partitions that a log directory should hold. It takes no lock and writes nothing.
+func ReadListed(fsys vfs.FS, logger *slog.Logger, path string) map[checkpoint.Key]Listed {
+	d := &Dir{Path: path, fs: fsys, logger: logger, inventory: new(inventory)}
+	return d.readInventory(&State{})
 }

@@ -2,6 +2,7 @@ package volume
 
 import (
 	"errors"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -82,3 +83,17 @@ func (s *Strays) Remove(stray Stray) {
 
 // isStray says that a directory was set aside.
 func isStray(name string) bool { return strings.HasSuffix(name, layout.StrayDirSuffix) }
+
+// First returns the path of a directory of this partition that was set aside, whatever its topic id, or "".
+// It skips directories that an operator has removed since the start.
+func (s *Strays) First(fsys vfs.FS, key checkpoint.Key) string {
+	s.mu.Lock()
+	candidates := slices.Clone(s.byName[layout.StrayStem(key.Topic, key.Partition)])
+	s.mu.Unlock()
+	for _, c := range candidates {
+		if _, err := fsys.Stat(c.Path); !errors.Is(err, fs.ErrNotExist) {
+			return c.Path
+		}
+	}
+	return ""
+}

@@ -11,81 +11,81 @@ import (
 // fence before each rename, removal and truncation. It takes no locks on network volumes, where the
 // lock of a dead node stays for minutes. network says that some log directory is on one.
 func (g *FenceGuard) FS(base vfs.FS, network bool) vfs.FS {
-	return &guardedFS{base, g, g.Confirm, network}
+	return &fencedFS{base, g, g.Confirm, network}
 }
 
 // AppendFS is FS without the reads of the fence. It is for the append path, which may run on an
 // event loop and destroys nothing that was acknowledged.
 func (g *FenceGuard) AppendFS(base vfs.FS, network bool) vfs.FS {
-	return &guardedFS{base, g, g.Err, network}
+	return &fencedFS{base, g, g.Err, network}
 }
 
-type guardedFS struct {
+type fencedFS struct {
 	vfs.FS
 	guard      *FenceGuard
 	mayDestroy func() error
 	network    bool
 }
 
-func refused(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
+func fenceError(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
 
 // OnNetwork implements the optional method that vfs.OnNetwork asks for.
-func (f *guardedFS) OnNetwork(dir string) bool { return vfs.OnNetwork(f.FS, dir) }
+func (f *fencedFS) OnNetwork(dir string) bool { return vfs.OnNetwork(f.FS, dir) }
 
-func (f *guardedFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
+func (f *fencedFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 	if err := f.guard.Err(); err != nil && flag&(vfs.Create|vfs.Truncate) != 0 {
-		return nil, refused("open", name, err)
+		return nil, fenceError("open", name, err)
 	}
 	file, err := f.FS.OpenFile(name, flag)
 	if err != nil || flag&vfs.ReadOnly != 0 {
 		return file, err
 	}
-	return &guardedFile{file, f, name}, nil
+	return &fencedFile{file, f, name}, nil
 }
 
-func (f *guardedFS) Rename(from, to string) error {
+func (f *fencedFS) Rename(from, to string) error {
 	if err := f.mayDestroy(); err != nil {
-		return refused("rename", from, err)
+		return fenceError("rename", from, err)
 	}
 	return f.FS.Rename(from, to)
 }
 
-func (f *guardedFS) Remove(name string) error {
+func (f *fencedFS) Remove(name string) error {
 	if err := f.mayDestroy(); err != nil {
-		return refused("remove", name, err)
+		return fenceError("remove", name, err)
 	}
 	return f.FS.Remove(name)
 }
 
-func (f *guardedFS) RemoveAll(name string) error {
+func (f *fencedFS) RemoveAll(name string) error {
 	if err := f.mayDestroy(); err != nil {
-		return refused("remove", name, err)
+		return fenceError("remove", name, err)
 	}
 	return f.FS.RemoveAll(name)
 }
 
-func (f *guardedFS) Link(from, to string) error {
+func (f *fencedFS) Link(from, to string) error {
 	if err := f.guard.Err(); err != nil {
-		return refused("link", from, err)
+		return fenceError("link", from, err)
 	}
 	return f.FS.Link(from, to)
 }
 
-func (f *guardedFS) Mkdir(name string) error {
+func (f *fencedFS) Mkdir(name string) error {
 	if err := f.guard.Err(); err != nil {
-		return refused("mkdir", name, err)
+		return fenceError("mkdir", name, err)
 	}
 	return f.FS.Mkdir(name)
 }
 
-func (f *guardedFS) MkdirAll(name string) error {
+func (f *fencedFS) MkdirAll(name string) error {
 	if err := f.guard.Err(); err != nil {
-		return refused("mkdir", name, err)
+		return fenceError("mkdir", name, err)
 	}
 	return f.FS.MkdirAll(name)
 }
 
-func (f *guardedFS) Lock(name string) (vfs.Lock, error) {
+func (f *fencedFS) Lock(name string) (vfs.Lock, error) {
 	if f.OnNetwork(filepath.Dir(name)) {
 		return noLock{}, nil
 	}
@@ -96,22 +96,22 @@ type noLock struct{}
 
 func (noLock) Unlock() error { return nil }
 
-type guardedFile struct {
+type fencedFile struct {
 	vfs.File
-	fs   *guardedFS
+	fs   *fencedFS
 	name string
 }
 
-func (f *guardedFile) WriteAt(p []byte, off int64) (int, error) {
+func (f *fencedFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.fs.guard.Err(); err != nil {
-		return 0, refused("pwrite", f.name, err)
+		return 0, fenceError("pwrite", f.name, err)
 	}
 	return f.File.WriteAt(p, off)
 }
 
-func (f *guardedFile) WriteSync(p []byte, off int64) error {
+func (f *fencedFile) WriteSync(p []byte, off int64) error {
 	if err := f.fs.guard.Err(); err != nil {
-		return refused("pwritev2", f.name, err)
+		return fenceError("pwritev2", f.name, err)
 	}
 	if !f.fs.network {
 		return f.File.WriteSync(p, off)
@@ -126,23 +126,23 @@ func (f *guardedFile) WriteSync(p []byte, off int64) error {
 
 // Linked does not ask a network volume. That would cost a request in each commit round, and a write
 // to a file that another node has removed fails there anyway.
-func (f *guardedFile) Linked() (bool, error) {
+func (f *fencedFile) Linked() (bool, error) {
 	if f.fs.network {
 		return true, nil
 	}
 	return f.File.Linked()
 }
 
-func (f *guardedFile) Allocate(from, to int64) error {
+func (f *fencedFile) Allocate(from, to int64) error {
 	if err := f.fs.guard.Err(); err != nil {
-		return refused("fallocate", f.name, err)
+		return fenceError("fallocate", f.name, err)
 	}
 	return f.File.Allocate(from, to)
 }
 
-func (f *guardedFile) Truncate(size int64) error {
+func (f *fencedFile) Truncate(size int64) error {
 	if err := f.fs.mayDestroy(); err != nil {
-		return refused("truncate", f.name, err)
+		return fenceError("truncate", f.name, err)
 	}
 	return f.File.Truncate(size)
 }

@@ -72,13 +72,14 @@ type Walker struct {
 	searchBytes int64 // what the search may still checksum in vain
 }
 
-type walkedHeader [batch.HeaderBytes]byte
+// headerCopy is a batch header that a walk may correct.
+type headerCopy [batch.HeaderBytes]byte
 
-func (h *walkedHeader) view() batch.View { return h[:] }
-func (h *walkedHeader) size() int64 {
+func (h *headerCopy) view() batch.View { return h[:] }
+func (h *headerCopy) size() int64 {
 	return int64(h.view().BatchLengthBytes()) + batch.LogOverheadBytes
 }
-func (h *walkedHeader) offsets() int64 { return int64(h.view().LastOffsetDelta()) + 1 }
+func (h *headerCopy) offsets() int64 { return int64(h.view().LastOffsetDelta()) + 1 }
 
 // Walk visits all batches and damaged ranges in order, and returns the offset after the last batch.
 func (w *Walker) Walk(s Segment, visit func(Batch), damaged func(Damage)) (endOffset int64, err error) {
@@ -88,7 +89,7 @@ func (w *Walker) Walk(s Segment, visit func(Batch), damaged func(Damage)) (endOf
 	if w.limit = s.NextOffset; w.limit < 0 {
 		w.limit = s.BaseOffset + min(math.MaxInt32+1, math.MaxInt64-s.BaseOffset)
 	}
-	h := new(walkedHeader)
+	h := new(headerCopy)
 	for at := int64(0); at < w.size && w.err == nil; {
 		corrected, end := "", int64(0)
 		reason := w.verify(at, h)
@@ -141,9 +142,9 @@ func (w *Walker) Bytes(b Batch) batch.View {
 }
 
 // readHeader reports whether a header with a possible length is at a position.
-func (w *Walker) readHeader(at int64, h *walkedHeader) bool {
+func (w *Walker) readHeader(at int64, h *headerCopy) bool {
 	if w.size-at < batch.HeaderBytes {
-		*h = walkedHeader{}
+		*h = headerCopy{}
 		return false
 	}
 	copy(h[:], w.from(at, batch.HeaderBytes))
@@ -152,7 +153,7 @@ func (w *Walker) readHeader(at int64, h *walkedHeader) bool {
 }
 
 // verify says why there is no intact batch at a position, or returns "".
-func (w *Walker) verify(at int64, h *walkedHeader) string {
+func (w *Walker) verify(at int64, h *headerCopy) string {
 	switch {
 	case w.readHeader(at, h):
 		if w.checksum(at+summedAt, at+h.size()) == h.view().CRC() {
@@ -166,19 +167,19 @@ func (w *Walker) verify(at int64, h *walkedHeader) string {
 }
 
 // fits reports whether the offsets of a batch lie between an offset and the end of the segment.
-func (w *Walker) fits(h *walkedHeader, from int64) bool {
+func (w *Walker) fits(h *headerCopy, from int64) bool {
 	base := h.view().BaseOffset()
 	return base >= from && base <= w.limit-h.offsets()
 }
 
 // place checks the base offset and the leader epoch, which the checksum does not cover, against the
 // batches before and after. It corrects them, or says why the batch has no place.
-func (w *Walker) place(h *walkedHeader, end int64, corrected *string) string {
+func (w *Walker) place(h *headerCopy, end int64, corrected *string) string {
 	v := h.view()
 	if v.BaseOffset() == w.next && w.fits(h, w.next) && v.PartitionLeaderEpoch() == w.epoch {
 		return ""
 	}
-	var after walkedHeader
+	var after headerCopy
 	followed, following := w.readHeader(end, &after), w.segment.NextOffset
 	if followed {
 		following = after.view().BaseOffset()
@@ -202,9 +203,9 @@ func (w *Walker) place(h *walkedHeader, end int64, corrected *string) string {
 
 // resume finds where the log goes on after the bad batch at a position. whole says that only its
 // length or magic was wrong, and that h has been corrected.
-func (w *Walker) resume(at int64, h *walkedHeader) (end int64, whole bool) {
+func (w *Walker) resume(at int64, h *headerCopy) (end int64, whole bool) {
 	ends := func(end int64) bool {
-		if end-at < batch.HeaderBytes || end > w.size || h.offsets() <= 0 || *h == (walkedHeader{}) || w.checksum(at+summedAt, end) != h.view().CRC() {
+		if end-at < batch.HeaderBytes || end > w.size || h.offsets() <= 0 || *h == (headerCopy{}) || w.checksum(at+summedAt, end) != h.view().CRC() {
 			return false
 		}
 		binary.BigEndian.PutUint32(h[lengthAt:], uint32(end-at-batch.LogOverheadBytes))
@@ -246,7 +247,7 @@ func (w *Walker) search(at, floor int64) int64 {
 }
 
 func (w *Walker) intact(at, floor int64) bool {
-	var h walkedHeader
+	var h headerCopy
 	if !w.readHeader(at, &h) || !w.fits(&h, floor) {
 		return false
 	}
@@ -257,7 +258,7 @@ func (w *Walker) intact(at, floor int64) bool {
 	return false
 }
 
-func (w *Walker) describe(at, end int64, h *walkedHeader, reason string) Damage {
+func (w *Walker) describe(at, end int64, h *headerCopy, reason string) Damage {
 	d := Damage{Position: at, SizeBytes: end - at, FromOffset: w.next, ToOffset: -1, Reason: reason, Zeros: true, OneBatch: at+h.size() == end}
 	w.each(at, end, func(b []byte) bool {
 		d.Zeros = bytes.Count(b, []byte{0}) == len(b)
@@ -267,7 +268,7 @@ func (w *Walker) describe(at, end int64, h *walkedHeader, reason string) Damage 
 		d.Reason, d.Zeros, w.unreadable = reasonEIO, false, false
 	}
 	if end < w.size {
-		var after walkedHeader
+		var after headerCopy
 		if d.ToOffset = w.next; w.readHeader(end, &after) && w.fits(&after, w.next) {
 			d.ToOffset = after.view().BaseOffset()
 		}

@@ -55,7 +55,7 @@ const (
 	TrashName = "trash"
 	// KnownDirsName lists the log directories that hold partitions. Ours.
 	KnownDirsName = "kaas-log-directories"
-	// ProbeName is written to by who asks whether the directory takes writes. Ours.
+	// ProbeName is the file that tests whether the directory takes writes. Ours.
 	ProbeName = "kaas-probe"
 	// RepairName is the directory in which repairs keep the originals of what they change. Ours, but not one of
 	// OwnNames, which the cleanup of a shared volume removes.
@@ -64,6 +64,21 @@ const (
 	SettingsName = "kaas-settings"
 	// SchemaIDsName is the directory with the highest schema ids. Ours.
 	SchemaIDsName = "kaas-schema-ids"
+	// SupersedesName has the time up to which a restored or converted volume takes the place of the
+	// volume that Kubernetes remembers. Ours.
+	SupersedesName = "kaas-supersedes"
+	// BucketName is the directory in which a volume records its place in a bucket. It is in the home
+	// directory, and on a shared volume beside the incarnations. Ours.
+	BucketName = "kaas-bucket"
+)
+
+// Names in the directory of a partition with remote segments (docs/dev/formats/remote.md).
+const (
+	// RemoteName lists the segments that are in the bucket only.
+	RemoteName = "kaas-remote"
+	// RemoteGuardName is there whenever RemoteName may be, and shows its loss. Releases without tiering take it
+	// for an unreadable compacted segment and keep the partition offline.
+	RemoteGuardName = "09223372036854775807" + LogSuffix + SwapSuffix
 )
 
 // OwnNames are entries of a log directory that are not partitions and need no remark.
@@ -81,7 +96,7 @@ func SegmentFile(dir string, baseOffset int64, suffix string) string {
 	return filepath.Join(dir, fmt.Sprintf("%020d%s", baseOffset, suffix))
 }
 
-// ParseSegmentFile splits a file name into base offset and suffix (with its dot). A term in the name
+// ParseSegmentFile splits a file name into base offset and suffix (with its dot). A leader epoch in the name
 // (<base offset>.<epoch>.log) is part of the suffix.
 func ParseSegmentFile(name string) (baseOffset int64, suffix string, ok bool) {
 	digits, _, found := strings.Cut(name, ".")

@@ -45,7 +45,7 @@ func (s *Scanner) Next() (batch.View, int64, error) {
 	if err != nil {
 		return nil, at, err
 	}
-	length := int32(binary.BigEndian.Uint32(header[8:]))
+	length := int32(binary.BigEndian.Uint32(header[lengthAt:]))
 	size := int64(length) + batch.LogOverheadBytes
 	switch {
 	case index.AllZero(header):
@@ -54,8 +54,8 @@ func (s *Scanner) Next() (batch.View, int64, error) {
 		return nil, at, fmt.Errorf("%w: batch length %d", ErrTorn, length)
 	case size > s.Size-at:
 		return nil, at, fmt.Errorf("%w: the batch has %d bytes, %d are left", ErrTorn, size, s.Size-at)
-	case header[16] != 2:
-		return nil, at, fmt.Errorf("%w: magic %d", ErrTorn, int8(header[16]))
+	case header[magicAt] != 2:
+		return nil, at, fmt.Errorf("%w: magic %d", ErrTorn, int8(header[magicAt]))
 	}
 	v := batch.View(header)
 	if !s.HeadersOnly {
@@ -109,14 +109,6 @@ func (s *Scanner) Rewind(at int64) {
 	s.start, s.fill = 0, 0
 }
 
-// Validate checks a stored batch against its CRC. The error names its offset.
-func Validate(v batch.View) error {
-	if err := v.Validate(); err != nil {
-		return fmt.Errorf("the batch at offset %d: %w", v.BaseOffset(), err)
-	}
-	return nil
-}
-
 // ValidPrefix returns the length of the intact batches that b starts with, and the last of them. Their
 // offsets must ascend within [from, limit). The error says what is wrong with the bytes after them.
 func ValidPrefix(b []byte, from, limit int64) (n int, last batch.View, err error) {
@@ -136,7 +128,7 @@ func ValidPrefix(b []byte, from, limit int64) (n int, last batch.View, err error
 	return n, last, nil
 }
 
-// NamesBatch says whether there is a batch at the position that an index names for an offset: one that begins at or before it.
+// NamesBatch checks an index entry: the batch at its position must begin at or before its offset.
 func NamesBatch(f vfs.File, base, size, at, offset int64) error {
 	sc := Scanner{File: f, At: at, Size: size, HeadersOnly: true}
 	defer sc.Close()

@@ -8,14 +8,12 @@ const (
 	residentTailBytes = 64 << 20
 )
 
-// SizeMarks remember how large a segment was in each of the last seconds in which it was read. What was appended after
-// that is as young, and the system has it in memory still: a reader at the tail need not ask.
+// SizeMarks record the size of a segment in each of the last seconds in which it was read. Bytes
+// beyond a mark were appended since, so a reader assumes that they are in the page cache, and saves
+// a system call. If memory is so short that they were evicted, an event loop waits for the disk.
 //
-// It is a guess that is nearly always right. Where memory is so short that pages of the last seconds are evicted, an event
-// loop waits for a disk.
-//
-// One atomic word a second, so no mark is torn: second << 32 | size. The size is loaded before the mark is stored, so
-// every byte behind it was appended in that second or later.
+// A mark is one atomic word, second<<32 | size. The size is loaded before the mark is stored, so
+// all bytes beyond it were appended in that second or later.
 type SizeMarks [residentSeconds + 2]atomic.Uint64
 
 // Cover says whether the byte at a position, and so all behind it, was appended in the last seconds; size is the segment's.

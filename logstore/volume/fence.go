@@ -8,11 +8,17 @@ import (
 	"time"
 )
 
-// ErrFenced is wrapped by every error of a Guard.
+// The fence decides whether a store on a shared volume may still acknowledge and write.
+//
+// A successor seals the fence before it reads the store's files. So every successor sees a write
+// that was durable before a read of the fence began, if that read said "live". A FenceGuard makes
+// such reads, and its file systems stop writing after the first one that fails.
+
+// ErrFenced is wrapped by every error of a FenceGuard.
 var ErrFenced = errors.New("this broker may no longer write to the shared volume")
 
 // FenceGuard combines the reads of one fence by many goroutines, and remembers the first failure. A nil
-// Guard confirms everything.
+// FenceGuard confirms everything.
 type FenceGuard struct {
 	check   func() error
 	ended   func(error)
@@ -32,7 +38,7 @@ type FenceGuard struct {
 	changed *sync.Cond // a read ended, or the guard failed; uses mu
 }
 
-// NewFenceGuard returns a Guard that reads the fence by check, one call at a time, and counts the calls in
+// NewFenceGuard returns a FenceGuard that reads the fence by check, one call at a time, and counts the calls in
 // reads. ended is called once, with the first failure and before any Confirm returns it. Its caller
 // may hold any lock, so it must not block.
 func NewFenceGuard(check func() error, ended func(error), reads *atomic.Int64) *FenceGuard {
