@@ -27,6 +27,7 @@ func TestRounds(t *testing.T) {
 		running             atomic.Bool
 	}
 	logs := make([]log, tasks)
+	logOf := map[*Task]*log{}
 	var byRounds, alone atomic.Int64
 	commit := func(l *log) {
 		if l.running.Swap(true) {
@@ -39,7 +40,7 @@ func TestRounds(t *testing.T) {
 	for range 2 {
 		groups = append(groups, c.newGroup(func(round []*Task) {
 			for i, task := range round {
-				l := task.Owner.(*log)
+				l := logOf[task]
 				if n := l.appended.Load(); n%3 == 0 {
 					c.direct(round, i)
 					continue
@@ -51,7 +52,7 @@ func TestRounds(t *testing.T) {
 	}
 	for i := range logs {
 		l := &logs[i]
-		l.task.Owner, l.task.Commit = l, func() { alone.Add(1); commit(l) }
+		logOf[&l.task], l.task.Commit = l, func() { alone.Add(1); commit(l) }
 		if i%5 > 0 { // the others have no group
 			c.setGroup(&l.task, groups[i%2])
 		}

@@ -28,6 +28,11 @@ func TestEveryEnqueueIsFollowedByACommit(t *testing.T) {
 	}
 	c := NewCommitter(2, func() int64 { return 1 }, &Counters{})
 	defer c.Close()
+	var all [logs]log
+	logOf := map[*Task]*log{}
+	for i := range all {
+		logOf[&all[i].Task] = &all[i]
+	}
 	rounds := 0
 	group := c.newGroup(func(tasks []*Task) {
 		rounds++
@@ -35,15 +40,14 @@ func TestEveryEnqueueIsFollowedByACommit(t *testing.T) {
 			if (rounds+i)%5 == 0 {
 				c.direct(tasks, i)
 			} else {
-				commit(task.Owner.(*log))
+				commit(logOf[task])
 			}
 		}
 	})
-	var all [logs]log
 	var appenders sync.WaitGroup
 	for i := range all {
 		l := &all[i]
-		l.Owner, l.waiting = l, make(chan chan struct{}, appendersPerLog)
+		l.waiting = make(chan chan struct{}, appendersPerLog)
 		l.Commit = func() { commit(l) }
 		c.setGroup(&l.Task, group)
 		for range appendersPerLog {
