@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"kaas/logstore"
+	"kaas/logstore/commit"
 )
 
 // volumeLimitedShare is the share of the time between two samples above which a volume counts as
@@ -15,9 +15,9 @@ import (
 const volumeLimitedShare = 0.5
 
 // volumeRemedies has what helps against each limit.
-var volumeRemedies = map[logstore.VolumeLimit]string{
-	logstore.VolumeLimitedByBytes:      "Give it more throughput, or let producers compress and send batches of 50 KB or more.",
-	logstore.VolumeLimitedByOperations: "Give it more IOPS, write to fewer partitions, or raise the producers' linger.ms and batch.size.",
+var volumeRemedies = map[commit.Limit]string{
+	commit.LimitedByBytes:      "Give it more throughput, or let producers compress and send batches of 50 KB or more.",
+	commit.LimitedByOperations: "Give it more IOPS, write to fewer partitions, or raise the producers' linger.ms and batch.size.",
 }
 
 // volumeLoad is a logstore.VolumeLoad as it travels between brokers.
@@ -44,7 +44,7 @@ type volumeRow struct {
 	volumeLoad
 	node                    int32
 	byteRate, operationRate float64
-	limit                   logstore.VolumeLimit
+	limit                   commit.Limit
 }
 
 // volumeRows compares the volumes with those of the previous snapshot, which may be nil.
@@ -61,7 +61,7 @@ func (s *snapshot) volumeRows(previous *snapshot) (rows []volumeRow) {
 			}
 		}
 		for _, load := range r.Summary.Volumes {
-			row := volumeRow{load, r.node, math.NaN(), math.NaN(), logstore.VolumeNotLimited}
+			row := volumeRow{load, r.node, math.NaN(), math.NaN(), commit.NotLimited}
 			if at := slices.IndexFunc(earlier, func(v volumeLoad) bool { return v.Dir == load.Dir }); at >= 0 {
 				row.compare(earlier[at], elapsed.Seconds())
 			}
@@ -79,9 +79,9 @@ func (v *volumeRow) compare(before volumeLoad, seconds float64) {
 	if (byBytes + byOperations).Seconds() <= volumeLimitedShare*seconds {
 		return
 	}
-	v.limit = logstore.VolumeLimitedByBytes
+	v.limit = commit.LimitedByBytes
 	if byOperations > byBytes {
-		v.limit = logstore.VolumeLimitedByOperations
+		v.limit = commit.LimitedByOperations
 	}
 }
 
@@ -118,7 +118,7 @@ func (p *page) showVolumes(rows []volumeRow) {
 		textColumn("Broker", func(v volumeRow) string { return fmt.Sprint(v.node) }),
 		textColumn("Directory", func(v volumeRow) string { return v.Dir }),
 		textColumn("Limit", volumeRow.limitText).
-			toned(func(v volumeRow) string { return toneIf(v.limit != logstore.VolumeNotLimited, "warn") }),
+			toned(func(v volumeRow) string { return toneIf(v.limit != commit.NotLimited, "warn") }),
 		numberColumn("Traffic", formatByteRate, func(v volumeRow) float64 { return v.byteRate }),
 		numberColumn("Estimated bandwidth", formatByteRate, func(v volumeRow) float64 { return measured(v.BytesPerSecond) }),
 		numberColumn("Operations/s", formatShort, func(v volumeRow) float64 { return v.operationRate }),

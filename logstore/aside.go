@@ -118,3 +118,22 @@ func (s *Store) Purge(topic string, topicID [16]byte, partition int32) error {
 func (s *Store) TrashDir() (vfs.FS, string) {
 	return s.fs, filepath.Join(s.known.Home(), layout.TrashName)
 }
+
+// RescanAside finds the *-stray directories that another process has put into the home log directory.
+func (s *Store) RescanAside() error {
+	for _, d := range s.dirs {
+		if filepath.Clean(d.path) != filepath.Clean(s.known.Home()) {
+			continue
+		}
+		entries, err := s.fs.List(d.path)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			if e.Dir {
+				s.strays.Add(d.Dir, e.Name)
+			}
+		}
+	}
+	return nil
+}

@@ -7,19 +7,34 @@
 // given its topics by Ensure and Delete, and reads remote segments through Options.Remote.
 //
 // This package has what concerns a whole store: the map of partitions, the log directories with
-// their checkpoint files, the start and the stop, and the schedule of the background work. A
-// Partition embeds its log. These packages do the work on one:
+// their checkpoint files and probes, the start and the stop, the schedule of the background work, and
+// the handover of a partition to another broker or to the trash. A Partition embeds its log.
 //
-//	locallog      owns one log, and appends, commits and reads; begin here
-//	checkpointer  writes indexes, producer snapshots and leader epochs
-//	trim          retention and DeleteRecords
+// These packages work on a log:
+//
+//	partition     owns it: appends, reads, rolls and checkpoints; begin here
+//	commit        makes appends durable, and answers those who wait for that
+//	retention     deletes old records, by time, by size and for DeleteRecords
 //	compaction    keeps the newest record of each key
 //	tier, remote  evict segments that the bucket has, and read them there
-//	mirrored      copies of another cluster's partitions
-//	reopen        recovery at a start and after a failed disk
-//	dirmove       moves between log directories
-//	handover      lets a directory leave for another broker or the trash
-//	scrub         verifies sealed segments
+//	mirrored      writes copies of another cluster's partitions
+//	recovery      decides what a directory holds after a stop or a crash, and repairs it
+//	reopen        gives the result of a recovery to a log, at a start or after a failed disk
+//	dirmove       moves it to another log directory
+//	takeover      copies it from the directory of a dead broker
+//	scrub         verifies its sealed segments
+//
+// These are its parts and its files:
+//
+//	segment       one segment, with its buffered appends, descriptors and maps
+//	producer      the state of idempotent and transactional producers
+//	logfile       reads the batches of a .log file
+//	index         the offset, time and transaction indexes
+//	checkpoint    the small files with offsets, leader epochs and ids
+//	journal       the commit journal
+//	remotelog     the list of remote segments
+//	volume        a log directory as a whole, and the fence of a shared volume
+//	layout        the names of files, and the configuration of a partition
 //
 // The tests in this package combine several of them, or inject faults into a whole store.
 //

@@ -17,7 +17,7 @@ import (
 	"kaas/logstore/layout"
 )
 
-// The scenarios of the crash explorer for the invariants of package tail.
+// The scenarios of the crash explorer for the invariants of segment.Tail.
 
 // inOneRound commits nothing before send has returned, so that its crash points find the appends
 // in no block of the journal.

@@ -9,9 +9,9 @@ import (
 	"kaas/logstore/recovery"
 )
 
-// MERGED handover lets a partition's directory leave its log directory, for another broker or for
-// the trash. The checkpoint files of the log directory stay behind, so what they say about the log
-// goes into a file in its own directory.
+// A partition's directory can leave its log directory, for another broker or for the trash. The
+// checkpoint files of the log directory stay behind, so this file writes what they say about the
+// log into the partition's own directory.
 
 // writeHandover makes the directory of a paused and synced log complete by itself, so that its next holder
 // reads nothing of the log. Nothing that it writes is wrong if the log stays.
@@ -20,17 +20,17 @@ func writeHandover(l *partition.Log) error {
 	if err != nil {
 		return err
 	}
-	if err := write(l, stop); err != nil {
+	if err := writeHandoverFile(l, stop); err != nil {
 		return err
 	}
 	return l.Err()
 }
 
-// writeHandoverBounds is for a paused and synced log that leaves although Write has failed. It records the
-// offsets that are known without writing any other file.
-func writeHandoverBounds(l *partition.Log) error { return write(l, nil) }
+// writeHandoverBounds is for a paused and synced log that leaves although writeHandover has failed. It
+// records the offsets that are known without writing any other file.
+func writeHandoverBounds(l *partition.Log) error { return writeHandoverFile(l, nil) }
 
-func write(l *partition.Log, stop []int64) error {
+func writeHandoverFile(l *partition.Log, stop []int64) error {
 	edit := l.BeginEditAnyway()
 	defer edit.End()
 	h := recovery.Handover{

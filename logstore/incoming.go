@@ -53,10 +53,10 @@ func (l Lead) validate() error {
 
 // transfers is what lets concurrent moves share their syncs.
 type transfers struct {
-	dirSyncs    batches[string, struct{}]        // by directory
-	checkpoints batches[*logDir, struct{}]       // rewrites of the checkpoint files
-	forgets     batches[*logDir, *commit.Member] // journal blocks
-	incoming    keyedMutex[string]               // one call at a time for a path in an incoming directory
+	dirSyncs    keyedBatcher[string, struct{}]        // by directory
+	checkpoints keyedBatcher[*logDir, struct{}]       // rewrites of the checkpoint files
+	forgets     keyedBatcher[*logDir, *commit.Member] // journal blocks
+	incoming    keyedMutex[string]                    // one call at a time for a path in an incoming directory
 }
 
 func (s *Store) syncDirTogether(dir string) error {
@@ -118,7 +118,7 @@ func (s *Store) Adopt(logDir string, l Lead, c Config) (*Partition, error) {
 // admit renames a directory from incoming into place and opens it. Caller: exclusive.
 func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 	key, from := l.key(), IncomingPath(d.path, l)
-	defer s.transfers.incoming.Take(from)()
+	defer s.transfers.incoming.Lock(from)()
 	names := vfs.Volume{FS: s.fs, Local: !d.staleNames}
 	if there, err := names.Exists(from); err != nil {
 		return nil, l.storageError(err)
@@ -145,8 +145,8 @@ func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 		}
 	}
 	s.mu.Lock()
-	if err != nil { // tried again by mend
-		s.broken[key] = &broken{l.storageError(err), d, path, &volume.State{}}
+	if err != nil { // tried again by retryBroken
+		s.broken[key] = &brokenDir{l.storageError(err), d, path, &volume.State{}}
 		s.mu.Unlock()
 		return nil, l.storageError(err)
 	}
@@ -192,7 +192,7 @@ func (s *Store) PruneIncoming(obsolete func(topicID [16]byte, partition, leaderE
 
 // removeIncoming renames first, so that a crash leaves no partial copy under a valid name.
 func (s *Store) removeIncoming(path string) error {
-	defer s.transfers.incoming.Take(path)()
+	defer s.transfers.incoming.Lock(path)()
 	temporary := path + layout.TemporarySuffix
 	if err := s.fs.RemoveAll(temporary); err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 )
 
 // A takeover reads and copies what follows a log's newest producer snapshot. These constants decide
-// when a partition on a shared volume gets another one; package checkpointer writes it.
+// when a partition on a shared volume gets another one; package partition writes it.
 const (
 	// snapshotEveryBytes is how much a log may grow without a snapshot.
 	snapshotEveryBytes = 16 << 20

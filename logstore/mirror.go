@@ -9,14 +9,10 @@ import (
 var (
 	// ErrMirrored refuses a write to a partition that is not promoted.
 	ErrMirrored = partition.ErrMirrored
-	// ErrNotFollowing refuses a step of the copy in a partition that is no copy, or no longer one.
-	ErrNotFollowing = partition.ErrNotFollowing
 	// ErrHasRecords refuses to make a copy of a partition that has been written to.
 	ErrHasRecords = partition.ErrHasRecords
 	// ErrCopyOverlaps says that a batch of the source has offsets that the copy has used already.
 	ErrCopyOverlaps = mirrored.ErrOverlaps
-	// ErrEndMoved says that the log does not end where the caller saw it end, as after a recovery.
-	ErrEndMoved = partition.ErrEndMoved
 )
 
 // Mirrored returns the partition as the copy of one in another cluster.

@@ -15,6 +15,7 @@ import (
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/logstore/partition"
 )
 
 func following(c *Config) { c.MirrorFollowing = true }
@@ -162,7 +163,7 @@ func TestCopyKeepsOnlyGoodBatches(t *testing.T) {
 func TestCopyRefusesBatchesForAnotherEnd(t *testing.T) {
 	t.Parallel()
 	p := start(t).newCopy()
-	if err := p.Mirrored().Append(5, placed(7, 0, records("x"))); !errors.Is(err, ErrEndMoved) || p.LogEndOffset() != 0 {
+	if err := p.Mirrored().Append(5, placed(7, 0, records("x"))); !errors.Is(err, partition.ErrEndMoved) || p.LogEndOffset() != 0 {
 		t.Errorf("got %v and the end %d", err, p.LogEndOffset())
 	}
 }
@@ -196,7 +197,7 @@ func TestOnlyTheCopyWritesUntilThePromotion(t *testing.T) {
 	for _, err := range []error{
 		p.Mirrored().Append(2, placed(2, 1, records("late"))), p.Mirrored().FollowStart(1), p.Mirrored().SkipTo(9), p.Mirrored().Follow("other", topicID, 0),
 	} {
-		if !errors.Is(err, ErrNotFollowing) {
+		if !errors.Is(err, partition.ErrNotFollowing) {
 			t.Errorf("a promoted partition: %v", err)
 		}
 	}
@@ -309,7 +310,7 @@ func TestStoppedCopyStaysAsItIs(t *testing.T) {
 	h.crash()
 	p = h.partition("t")
 	for _, err := range []error{p.Mirrored().Append(1, placed(1, 0, records("b"))), p.Mirrored().FollowStart(1), p.Mirrored().SkipTo(5)} {
-		if !errors.Is(err, ErrNotFollowing) {
+		if !errors.Is(err, partition.ErrNotFollowing) {
 			t.Errorf("got %v", err)
 		}
 	}

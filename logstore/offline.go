@@ -17,7 +17,7 @@ const (
 	reopenMaxMs      = 30_000
 )
 
-func newHealer(pauseMs int64) *partition.Retrier[*partition.Log] {
+func newRetrier(pauseMs int64) *partition.Retrier[*partition.Log] {
 	try := func(l *partition.Log) (again bool) {
 		err := partitionOf(l).recoverInPlace()
 		if err == nil || errors.Is(err, ErrClosed) {
@@ -46,17 +46,17 @@ func (p *Partition) recoverInPlace() error {
 	return nil
 }
 
-// broken is a directory that could not be recovered at the start.
-type broken struct {
+// brokenDir is a directory that could not be recovered at the start.
+type brokenDir struct {
 	err  error
 	dir  *logDir
 	path string
 	st   *volume.State
 }
 
-// mend tries once more to recover a directory that was broken at the start; nil: it is not broken, or not any more. Caller:
-// exclusive.
-func (s *Store) mend(key checkpoint.Key) error {
+// retryBroken tries again to recover a directory that failed at the start. It returns nil if that
+// succeeds or is not needed. Caller: exclusive.
+func (s *Store) retryBroken(key checkpoint.Key) error {
 	s.mu.Lock()
 	b := s.broken[key]
 	s.mu.Unlock()

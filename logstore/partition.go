@@ -23,7 +23,7 @@ type Partition struct {
 	Compaction compaction.Job
 
 	sourceEndPlusOne atomic.Int64 // 0 until a mirrored partition has heard from its source
-	recallAtMs       atomic.Int64 // when handover.recallFiles is due, or 0
+	recallAtMs       atomic.Int64 // when recallFiles is due, or 0
 	scrubFoundDamage atomic.Bool
 }
 

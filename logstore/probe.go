@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -17,14 +19,19 @@ import (
 	"kaas/logstore/layout"
 )
 
+// A probe checks at intervals that a log directory is there and takes writes. So /readyz reports a
+// volume that has failed, was detached or has become read-only while nobody wrote to it. A failed
+// probe takes no partition offline. docs/dev/storage.md has the rules.
+
 const (
-	// probeAgainMs is how often a log directory is asked while its answers are errors, of which
-	// probeFailures in a row count.
-	probeAgainMs  = 1_000
+	// probeRetryMs is the interval after a failed check. After probeFailures of those in a row, the
+	// directory counts as failing.
+	probeRetryMs  = 1_000
 	probeFailures = 3
 )
 
-// dirProbe asks one directory.
+// dirProbe checks one log directory. Its goroutine runs one check at a time, so a disk that hangs
+// blocks one thread.
 type dirProbe struct {
 	fs      vfs.FS
 	dir, id string
@@ -32,32 +39,32 @@ type dirProbe struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	done    chan struct{}
-	failed  int // questions in a row that were answered by an error; owner: the goroutine
+	failed  int // consecutive failed checks; belongs to the goroutine
 
-	sinceMs atomic.Int64          // when the question began that is not answered yet, 0: none
-	fault   atomic.Pointer[error] // nil: it answers
+	sinceMs atomic.Int64          // when the running check began, or 0
+	fault   atomic.Pointer[error] // nil while the directory works
 }
 
-// newDirProbe is for the directory with a directory.id. upMs is a clock for intervals.
+// newDirProbe returns a probe for the directory with a directory.id. upMs is a monotonic clock.
 func newDirProbe(fsys vfs.FS, dir, id string, upMs func() int64) *dirProbe {
 	p := &dirProbe{fs: fsys, dir: dir, id: id, upMs: upMs, done: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
-// Start asks each intervalMs, and sooner once an answer was an error. changed is called when the directory begins to fail, with why,
-// and when it is well again, with nil.
+// Start begins the checks. changed gets the error when the directory begins to fail, and nil when
+// it has recovered.
 func (p *dirProbe) Start(intervalMs int64, changed func(fault error)) {
 	go p.run(intervalMs, changed)
 }
 
-// Stop lets no further question begin.
+// Stop lets no further check begin.
 func (p *dirProbe) Stop() { p.cancel() }
 
-// Wait returns when the last question was answered; call Stop first, and Start before.
+// Wait returns when the last check has ended. Call it after Start and Stop.
 func (p *dirProbe) Wait() { <-p.done }
 
-// Fault says why the directory can't be used, nil: it answers. It waits for nothing.
+// Fault returns why the directory cannot be used, or nil. It does not block.
 func (p *dirProbe) Fault() error {
 	if since := p.sinceMs.Load(); since != 0 && p.upMs()-since >= limits.CommitStalledMs {
 		return fmt.Errorf("%s: the disk does not answer", p.dir)
@@ -80,22 +87,22 @@ func (p *dirProbe) run(intervalMs int64, changed func(error)) {
 		case <-timer.C:
 		}
 		p.sinceMs.Store(max(p.upMs(), 1))
-		err := p.ask()
+		err := p.check()
 		p.sinceMs.Store(0)
-		p.judge(err, changed)
+		p.record(err, changed)
 		pauseMs = intervalMs
 		if p.failed > 0 {
-			pauseMs = min(intervalMs, probeAgainMs)
+			pauseMs = min(intervalMs, probeRetryMs)
 		}
 		timer.Reset(clock.FromMillis(pauseMs))
 	}
 }
 
-// judge lets several errors in a row count, and one answer.
-func (p *dirProbe) judge(err error, changed func(error)) {
+// record notes the result of a check. One success ends a fault.
+func (p *dirProbe) record(err error, changed func(error)) {
 	was := p.fault.Load()
 	switch {
-	case err == nil:
+	case err == nil || slices.ContainsFunc(notDiskErrors, func(e error) bool { return errors.Is(err, e) }):
 		p.failed = 0
 		if was != nil {
 			p.fault.Store(nil)
@@ -111,18 +118,8 @@ func (p *dirProbe) judge(err error, changed func(error)) {
 	}
 }
 
-// notTheDisk are errors of the process or of a full volume, which is written to again when there is room.
-var notTheDisk = []error{unix.ENOSPC, unix.EDQUOT, unix.EMFILE, unix.ENFILE, unix.ENOMEM, unix.EINTR, unix.EAGAIN}
-
-func (p *dirProbe) ask() error {
-	err := p.question()
-	for _, other := range notTheDisk {
-		if errors.Is(err, other) {
-			return nil
-		}
-	}
-	return err
-}
+// notDiskErrors are errors of the process or of a full volume. They count as a success.
+var notDiskErrors = []error{unix.ENOSPC, unix.EDQUOT, unix.EMFILE, unix.ENFILE, unix.ENOMEM, unix.EINTR, unix.EAGAIN}
 
 func (p *dirProbe) checkIdentity() error {
 	switch m, found, err := checkpoint.ReadMeta(p.fs, p.dir); {
@@ -136,8 +133,9 @@ func (p *dirProbe) checkIdentity() error {
 	return nil
 }
 
-// question is answered by the disk, not by the page cache. The directory comes first: nothing is made in an empty mount point.
-func (p *dirProbe) question() error {
+// check writes and syncs a byte. It reads the identity first, so that it creates no file in an
+// empty mount point.
+func (p *dirProbe) check() error {
 	if err := p.checkIdentity(); err != nil {
 		return err
 	}
@@ -155,10 +153,53 @@ func (p *dirProbe) question() error {
 			return errors.Join(err, f.Close(), p.fs.Remove(name))
 		}
 	}
-	// The same byte at the same place: but for the first time the file system has nothing to note but this block.
+	// Overwriting the same byte changes no metadata, so the sync costs one block.
 	_, err = f.WriteAt([]byte{'\n'}, 0)
 	if err == nil {
 		err = f.Datasync()
 	}
 	return errors.Join(err, f.Close())
+}
+
+// dirProbes are the probes of a store. All calls of Begin must precede those of the other methods.
+type dirProbes struct{ all []*dirProbe }
+
+// Begin starts a probe for a directory, unless intervalMs is negative.
+func (s *dirProbes) Begin(fsys vfs.FS, logger *slog.Logger, dir, id string, upMs func() int64, intervalMs int64) {
+	if intervalMs < 0 {
+		return
+	}
+	p := newDirProbe(fsys, dir, id, upMs)
+	s.all = append(s.all, p)
+	p.Start(intervalMs, func(fault error) {
+		if fault != nil {
+			logger.Error("log directory is failing; its partitions are served as far as possible", "dir", dir, "error", fault)
+		} else {
+			logger.Info("log directory has recovered", "dir", dir)
+		}
+	})
+}
+
+// Stop lets no further check begin.
+func (s *dirProbes) Stop() {
+	for _, p := range s.all {
+		p.Stop()
+	}
+}
+
+// Wait follows Stop, and returns when the last checks have ended. A disk that hangs blocks it.
+func (s *dirProbes) Wait() {
+	for _, p := range s.all {
+		p.Wait()
+	}
+}
+
+// Faults returns the fault of each directory that has one. It does not block.
+func (s *dirProbes) Faults() (faults []error) {
+	for _, p := range s.all {
+		if fault := p.Fault(); fault != nil {
+			faults = append(faults, fault)
+		}
+	}
+	return faults
 }

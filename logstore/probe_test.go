@@ -70,7 +70,7 @@ func awaitMs(n int64) {
 }
 
 // enoughMs is the longest from a fault to its report.
-const enoughMs = limits.ProbeIntervalMs + (probeFailures-1)*probeAgainMs + 1
+const enoughMs = limits.ProbeIntervalMs + (probeFailures-1)*probeRetryMs + 1
 
 // TestFaults: whatever becomes of the directory is told, with why, and taken back when it is well again.
 func TestFaults(t *testing.T) {
@@ -132,7 +132,7 @@ func TestFaults(t *testing.T) {
 					}
 				}
 				c.well(t, a)
-				awaitMs(probeAgainMs)
+				awaitMs(probeRetryMs)
 				if err := a.p.Fault(); err != nil || strings.Join(a.turns, " ") != "ill well" {
 					t.Fatalf("when it is well again: %v, %v", err, a.turns)
 				}
@@ -158,7 +158,7 @@ func TestHiccups(t *testing.T) {
 			return unix.EIO
 		})
 		for range 100 {
-			awaitMs(probeAgainMs)
+			awaitMs(probeRetryMs)
 			if err := a.p.Fault(); err != nil {
 				t.Fatalf("after %d questions: %v", questions, err)
 			}
@@ -172,7 +172,7 @@ func TestHiccups(t *testing.T) {
 // TestWhatTheDiskIsNotToBlameFor: a full volume and a process that lacks something.
 func TestWhatTheDiskIsNotToBlameFor(t *testing.T) {
 	t.Parallel()
-	for _, why := range notTheDisk {
+	for _, why := range notDiskErrors {
 		synctest.Test(t, func(t *testing.T) {
 			a := ask(t)
 			defer a.stop()

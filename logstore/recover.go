@@ -104,7 +104,7 @@ func (s *Store) abandon(d *logDir, reason error) error {
 			p.Close()
 		}
 	}
-	maps.DeleteFunc(s.broken, func(_ checkpoint.Key, b *broken) bool { return b.dir == d })
+	maps.DeleteFunc(s.broken, func(_ checkpoint.Key, b *brokenDir) bool { return b.dir == d })
 	return nil
 }
 
@@ -180,7 +180,7 @@ func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *vo
 		}
 	}
 	if err != nil {
-		s.broken[key] = &broken{fmt.Errorf("%s: %w", path, err), d, path, st}
+		s.broken[key] = &brokenDir{fmt.Errorf("%s: %w", path, err), d, path, st}
 		if was == nil || was.err.Error() != s.broken[key].err.Error() { // it is tried again and again
 			s.logger.Error("partition not opened", "dir", path, "error", err)
 		}

@@ -31,9 +31,6 @@ type ProducerIDSource func() (first, count int64, err error)
 // ErrFenced is wrapped by all errors of a store after a check of its fence has failed, or after Abandon.
 var ErrFenced = volume.ErrFenced
 
-// FenceEnabled is false in builds with the tag nofence, in which the store never calls Fence.Check.
-const FenceEnabled = volume.FenceEnabled
-
 var errAbandoned = errors.New("the store was abandoned")
 
 // sharedState is what a store with a fence has besides its guard.

@@ -89,7 +89,7 @@ type Store struct {
 
 	mu sync.Mutex
 	// +checklocks:mu
-	broken map[checkpoint.Key]*broken // directories that could not be recovered
+	broken map[checkpoint.Key]*brokenDir // directories that could not be recovered
 	// +checklocks:mu
 	closed bool
 }
@@ -170,7 +170,7 @@ func newStore(o Options) (*Store, error) {
 		return nil, errors.New("logstore: log.dirs is empty")
 	}
 	setDefaults(&o)
-	s := &Store{options: o, logger: o.Logger, partitions: newPartitionMap[*Partition](), broken: map[checkpoint.Key]*broken{}}
+	s := &Store{options: o, logger: o.Logger, partitions: newPartitionMap[*Partition](), broken: map[checkpoint.Key]*brokenDir{}}
 	s.clock = partition.NewClock(o.Clock, o.Uptime)
 	s.logDirs = map[*partition.LogDir]*logDir{}
 	s.fs = s.shareErrors(o.FS)
@@ -184,7 +184,7 @@ func newStore(o Options) (*Store, error) {
 	s.segments.Reclaim.Busy = func() bool { return s.committer.AskedWithin(reclaimBusyMs) }
 	s.janitor = newJanitor(s)
 	s.compactor = newCompactor(s)
-	s.healer = newHealer(s.options.ReopenIntervalMs)
+	s.healer = newRetrier(s.options.ReopenIntervalMs)
 	s.mover = dirmove.New(moveStore{s}, o.MoveMaxBytesPerSecond)
 	s.evictions = tier.Evictions{
 		Segments:  &s.counters.EvictedSegments,
@@ -337,7 +337,7 @@ func (s *Store) publish(key checkpoint.Key, p *Partition) {
 
 // exclusive waits for its turn on one partition's directory.
 func (s *Store) exclusive(key checkpoint.Key) (done func(), err error) {
-	done = s.turns.Take(key)
+	done = s.turns.Lock(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -374,7 +374,7 @@ func (s *Store) ensure(key checkpoint.Key, topicID [16]byte, c Config, in *logDi
 func (s *Store) reopen(key checkpoint.Key, topicID [16]byte, c Config) (*Partition, error) {
 	err := s.settleDouble(key, topicID)
 	if err == nil {
-		err = s.mend(key)
+		err = s.retryBroken(key)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s-%d: %w: %w", key.Topic, key.Partition, ErrStorage, err)
@@ -395,7 +395,7 @@ func (s *Store) claim(p *Partition, topicID [16]byte, c Config) (*Partition, err
 		p.SetConfig(c)
 		return p, nil
 	case p.TopicID == [16]byte{} || checkpoint.Misspelt(p.TopicID, topicID): // created, or copied here, without its metadata; or it is damaged
-		if went, err := s.giveWay(p, topicID); went || err != nil {
+		if went, err := s.removeIfEmpty(p, topicID); went || err != nil {
 			return nil, err
 		}
 		if err := checkpoint.WritePartitionMetadata(s.fs, p.Path(), topicID); err != nil {

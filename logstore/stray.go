@@ -79,10 +79,10 @@ func (s *Store) unstray(key checkpoint.Key, topicID [16]byte, c Config) (*Partit
 	if err == nil {
 		_, _, err = d.opener.Open(&p.Log, recovery.AtStart, st.Known(key, d.UsedByKafka))
 	}
-	if err != nil { // tried again by mend
+	if err != nil { // tried again by retryBroken
 		err = failed(err)
 		s.mu.Lock()
-		s.broken[key] = &broken{err, d, path, st}
+		s.broken[key] = &brokenDir{err, d, path, st}
 		s.mu.Unlock()
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (s *Store) settleDouble(key checkpoint.Key, topicID [16]byte) error {
 	}
 	id, err := checkpoint.ReadPartitionMetadata(s.fs, b.path)
 	if err != nil || (id == topicID) == (p.TopicID == topicID) {
-		return nil // mend says what is wrong
+		return nil // retryBroken says what is wrong
 	}
 	other := p
 	if p.TopicID == topicID {
@@ -125,14 +125,14 @@ func (s *Store) settleDouble(key checkpoint.Key, topicID [16]byte) error {
 		s.publish(key, p)
 	}
 	if err != nil {
-		s.broken[key] = &broken{err, b.dir, b.path, b.st}
+		s.broken[key] = &brokenDir{err, b.dir, b.path, b.st}
 	}
 	return err
 }
 
-// giveWay removes p, which a crash left empty and without an id when it was made, where there is data of the topic id that
-// was set aside. Caller: exclusive.
-func (s *Store) giveWay(p *Partition, topicID [16]byte) (went bool, err error) {
+// removeIfEmpty removes p if it is empty and a directory of the topic id was set aside. A crash
+// during its creation has left p without an id. Caller: exclusive.
+func (s *Store) removeIfEmpty(p *Partition, topicID [16]byte) (went bool, err error) {
 	if p.LogEndOffset() > 0 {
 		return false, nil
 	}

@@ -19,6 +19,7 @@ import (
 	"kaas/kube/prefixes"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
+	"kaas/logstore/volume"
 	"kaas/meta"
 	"kaas/netio/peer"
 	"kaas/obs"
@@ -252,9 +253,9 @@ func (i *incarnation) watch(ctx context.Context) {
 	const hangTicks = int(limits.VolumeHangTimeout / fenceCheckInterval)
 	var asked time.Time
 	var reason error
-	for reason == nil || !logstore.FenceEnabled {
+	for reason == nil || !volume.FenceEnabled {
 		state := i.log.Current()
-		if state.IsDead(i.ID) && logstore.FenceEnabled {
+		if state.IsDead(i.ID) && volume.FenceEnabled {
 			reason = errors.New("another broker has declared it dead")
 			break
 		}

@@ -7,5 +7,5 @@
 //
 // Idle producers are packed into a few bytes when memory is short; see Pool.
 //
-// It owns no goroutines. locallog calls it under Log.mu, and only the Pool has a lock of its own.
+// It owns no goroutines. Package partition calls it under Log.mu. Only the Pool has its own lock.
 package producer

@@ -8,39 +8,39 @@ import (
 	"sync/atomic"
 )
 
-// partitionMap holds one P for each topic and number. Get, First and All may be called at any time, also while Put or Remove runs: each
-// sees the map as it was before or after.
+// partitionMap maps a topic and a number to a partition. Get and First take no lock and do not
+// allocate, because a writer copies the shard that it changes. Writers must exclude each other, as
+// the store's do with Store.mu.
 type partitionMap[P any] struct {
-	shards [256]shard[P]
+	shards [256]mapShard[P]
 	seed   maphash.Seed
-	// sorted is replaced by an empty one behind each change, and filled by the next All.
+	// sorted caches the result of All. Each change replaces it by a nil slice.
 	sorted atomic.Pointer[[]P]
 }
 
-// shard is a part of the map: readers load it with one atomic, writers copy it.
-type shard[P any] struct {
-	topics atomic.Pointer[map[string]list[P]] // immutable
+// mapShard has the topics of one hash value.
+type mapShard[P any] struct {
+	topics atomic.Pointer[map[string]topicPartitions[P]] // immutable
 }
 
-// list is a topic's partitions by number. Immutable: a topic of 10,000 partitions is opened one by one, and a copy of two slices
-// for each is what that costs.
-type list[P any] struct {
+// topicPartitions are the partitions of a topic, sorted by number. They are immutable, so each
+// change copies both slices.
+type topicPartitions[P any] struct {
 	ids   []int32
 	items []P
 }
 
-// find returns where the partition stands, or belongs.
-func (l *list[P]) find(id int32) (at int, found bool) {
+// find returns the index that a partition has or would get.
+func (l *topicPartitions[P]) find(id int32) (at int, found bool) {
 	if id >= 0 && int(id) < len(l.ids) && l.ids[id] == id {
-		return int(id), true // mostly none is missing
+		return int(id), true // the usual case: no lower number is missing
 	}
 	return slices.BinarySearch(l.ids, id)
 }
 
-// newPartitionMap is an empty map.
 func newPartitionMap[P any]() *partitionMap[P] { return &partitionMap[P]{seed: maphash.MakeSeed()} }
 
-func (m *partitionMap[P]) shard(topic string) *shard[P] {
+func (m *partitionMap[P]) shard(topic string) *mapShard[P] {
 	return &m.shards[maphash.String(m.seed, topic)%uint64(len(m.shards))]
 }
 
@@ -57,7 +57,7 @@ func (m *partitionMap[P]) Get(topic string, id int32) (p P) {
 	return p
 }
 
-// First is one of the topic's partitions; false: there is none.
+// First returns the partition of a topic with the lowest number.
 func (m *partitionMap[P]) First(topic string) (p P, ok bool) {
 	if topics := m.shard(topic).topics.Load(); topics != nil {
 		if l := (*topics)[topic]; len(l.items) > 0 {
@@ -67,8 +67,8 @@ func (m *partitionMap[P]) First(topic string) (p P, ok bool) {
 	return p, false
 }
 
-// All returns every partition, sorted by topic and number.
-// It sorts only after a change: each health check asks for all.
+// All returns every partition, sorted by topic and number. It sorts only after a change, since each
+// health check calls it.
 func (m *partitionMap[P]) All() []P {
 	known := m.sorted.Load()
 	if known != nil && *known != nil {
@@ -114,7 +114,7 @@ func (m *partitionMap[P]) Remove(topic string, id int32) (old P, had bool) {
 
 func (m *partitionMap[P]) change(topic string, id int32, ids []int32, items []P) (old P, had bool) {
 	s := m.shard(topic)
-	next := map[string]list[P]{}
+	next := map[string]topicPartitions[P]{}
 	if now := s.topics.Load(); now != nil {
 		maps.Copy(next, *now)
 	}
@@ -125,7 +125,7 @@ func (m *partitionMap[P]) change(topic string, id int32, ids []int32, items []P)
 		old = l.items[at]
 		after++
 	}
-	l = list[P]{slices.Concat(l.ids[:at], ids, l.ids[after:]), slices.Concat(l.items[:at], items, l.items[after:])}
+	l = topicPartitions[P]{slices.Concat(l.ids[:at], ids, l.ids[after:]), slices.Concat(l.items[:at], items, l.items[after:])}
 	if len(l.ids) > 0 {
 		next[topic] = l
 	} else {

@@ -91,16 +91,6 @@ func (s *Store) SeveralVolumes() bool { return s.segments.SeveralVolumes() }
 // no map, and their descriptors must not be used on an event loop, not even for sendfile. See Slice.OnNetwork.
 func (s *Store) OnNetwork() bool { return s.segments.Network() }
 
-// VolumeLimit says what holds a volume's load back: "none", "bytes" or "operations".
-type VolumeLimit = commit.Limit
-
-// The limits of a volume.
-const (
-	VolumeNotLimited          = commit.NotLimited
-	VolumeLimitedByBytes      = commit.LimitedByBytes
-	VolumeLimitedByOperations = commit.LimitedByOperations
-)
-
 // VolumeLoad is what the commit pipeline of a log directory has measured.
 type VolumeLoad struct {
 	Dir            string
