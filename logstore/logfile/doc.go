@@ -7,6 +7,9 @@
 //   - [Walker] verifies each checksum in constant memory, and finds the intact batches after damage.
 //     Recovery, the scrub and kaas doctor use it.
 //
+// [ValidPrefix] checks batches that are in memory, and [UsedEnd] finds the offsets that damaged bytes
+// may have used.
+//
 // [Resident] and [SizeMarks] tell whether bytes are in the page cache, and [Load] brings them there.
 //
 // Nothing here changes a file. A reader belongs to one goroutine, and does not close its file.
