@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"kaas/broker/observer"
 	"kaas/cluster/assignment"
 	"kaas/cluster/trash"
 	"kaas/logstore"
@@ -19,16 +20,9 @@ type Cluster struct {
 	// Peers carries requests to other brokers.
 	Peers *peer.Node
 	// Liveness may be nil. A broker then counts as alive until Log says otherwise.
-	Liveness Liveness
-}
-
-// Liveness knows of a broker's failure before the assignment does, which may wait for the volume.
-// Its methods must not block.
-type Liveness interface {
-	// HasFailed reports whether a broker is due to be declared dead. That can become false again.
-	HasFailed(*assignment.Incarnation) bool
-	// Changed returns a channel that is closed when HasFailed may have another result.
-	Changed() <-chan struct{}
+	Liveness observer.Liveness
+	// Cache is the store that Options.Resources names.
+	Cache observer.Cache
 }
 
 // Serve offers an open log of which this broker is the Holder. A nil log says that the partition

@@ -25,6 +25,12 @@ type assignedBroker struct {
 	liveness *fakeLiveness
 }
 
+// uncached is a store that is never out of date.
+type uncached struct{ meta.ResourceStore }
+
+func (u uncached) Live() meta.ResourceStore     { return u.ResourceStore }
+func (uncached) MayClean(*meta.KafkaTopic) bool { return true }
+
 type fakeLiveness struct {
 	failedNode atomic.Int32
 	changed    chan struct{}
@@ -45,7 +51,7 @@ func newAssignedBroker(t *testing.T, holder assignment.IncarnationID) assignedBr
 	resources.put("t", 1, 1)
 	b.testBroker = newStoppedBroker(t, func(c *config.Broker, o *Options) {
 		withResources(resources)(c, o)
-		o.Cluster = &Cluster{Log: b.log, Self: 1, Liveness: b.liveness}
+		o.Cluster = &Cluster{Log: b.log, Self: 1, Liveness: b.liveness, Cache: uncached{o.Resources}}
 	})
 	b.prepare = func(b *Broker) { b.catalog.MoveWait = time.Minute }
 	_, err := b.log.Update(t.Context(), func(c *assignment.Change) error {

@@ -125,7 +125,7 @@ func (b *Broker) awaitQueues() {
 				"requests", fewest)
 			return
 		}
-		<-time.After(queuesPoll)
+		time.Sleep(queuesPoll)
 		if left := b.data.queuedProduces.Load(); left < fewest {
 			fewest, progressAt = left, time.Now()
 		}

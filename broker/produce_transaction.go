@@ -8,6 +8,7 @@ import (
 	"kaas/broker/coordinators"
 	"kaas/codec"
 	"kaas/codec/batch"
+	"kaas/coord/txn"
 	"kaas/internal/contain"
 )
 
@@ -93,9 +94,9 @@ func (o *produceOperation) askCoordinator() {
 		v.codes <- nil
 		return
 	}
-	partitions := make([]coordinators.TopicPartition, len(v.asked))
+	partitions := make([]txn.TopicPartition, len(v.asked))
 	for i, p := range v.asked {
-		partitions[i] = coordinators.TopicPartition{Topic: p.state.TopicName, Partition: p.index}
+		partitions[i] = txn.TopicPartition{Topic: p.state.TopicName, Partition: p.index}
 	}
 	first := batch.View(v.asked[0].batch) // all batches have the same producer
 	o.broker.coordinators.Enlist(o.transactionalID, first.ProducerID(), first.ProducerEpoch(),

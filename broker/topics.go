@@ -31,7 +31,7 @@ func (b *Broker) newObserver(o Options) *observer.Observer {
 		Offsets:          topicEvents{b},
 	}
 	if c := b.Cluster; c != nil {
-		options.Cluster = &observer.Cluster{Log: c.Log, Self: c.Self, Liveness: c.Liveness}
+		options.Cluster = &observer.Cluster{Log: c.Log, Self: c.Self, Liveness: c.Liveness, Cache: c.Cache}
 	}
 	return observer.New(options)
 }

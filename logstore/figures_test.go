@@ -192,7 +192,7 @@ func TestFigureIdle(t *testing.T) {
 			used.Round(time.Millisecond), killed, int64(m.HeapAlloc)/int64(n), (testutil.ResidentBytes(t)-before)/int64(n))
 	}
 	cpu := cpuTime()
-	<-time.After(*figuresFor) // the measurement: nothing happens meanwhile
+	time.Sleep(*figuresFor) // the measurement: nothing happens meanwhile
 	t.Logf("idle: %.4f %% of one CPU over %v", 100*float64(cpuTime()-cpu)/float64(*figuresFor), *figuresFor)
 }
 

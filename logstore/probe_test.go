@@ -65,7 +65,7 @@ func (a *asked) stop() {
 
 // awaitMs lets a time of the bubble pass.
 func awaitMs(n int64) {
-	<-time.After(time.Duration(n) * time.Millisecond)
+	time.Sleep(time.Duration(n) * time.Millisecond)
 	synctest.Wait()
 }
 

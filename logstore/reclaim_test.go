@@ -147,7 +147,7 @@ func TestDeleteRecordsWaitsForTheJanitor(t *testing.T) {
 			case op.Kind == vfs.OpRemove && strings.HasSuffix(op.Name, ".deleted") && !begun.Swap(true):
 				close(removing)
 				<-again
-				<-time.After(200 * time.Millisecond) // a slow disk
+				time.Sleep(200 * time.Millisecond) // a slow disk
 				full.Store(false)
 			case op.Kind == vfs.OpWrite && full.Load():
 				return syscall.ENOSPC

@@ -272,7 +272,7 @@ func awaitWell(p *Partition) bool {
 		if p.Err() == nil {
 			return true
 		}
-		<-time.After(time.Millisecond)
+		time.Sleep(time.Millisecond)
 	}
 	return false
 }

@@ -13,6 +13,7 @@ import (
 	"kaas/archive/bucket"
 	"kaas/cluster/assignment"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 	"kaas/obs"
@@ -42,8 +43,8 @@ func (c *configured) awaitBackup(reason string) {
 }
 
 // usedBucket holds the backup of another cluster.
-func usedBucket(t *testing.T) *objstore.Memory {
-	store := &objstore.Memory{}
+func usedBucket(t *testing.T) *membucket.Store {
+	store := &membucket.Store{}
 	c := startArchiving(t, t.TempDir(), store)
 	c.awaitBackup("Current")
 	c.end()
@@ -64,7 +65,7 @@ func backedUpEnd(t *testing.T, store objstore.Store, partition string) int64 {
 
 func TestBackupIsShownAndAStopUploadsTheRest(t *testing.T) {
 	t.Parallel()
-	store := &objstore.Memory{}
+	store := &membucket.Store{}
 	c := startArchiving(t, t.TempDir(), store, "object.storage.interval.ms=3600000")
 	c.awaitBackup("Current")
 	metrics := c.page(200, "/metrics")
@@ -85,7 +86,7 @@ func TestBackupIsShownAndAStopUploadsTheRest(t *testing.T) {
 // The upgrade steps are a backup and then a restart.
 func TestStopAfterABackupUploadsTheRest(t *testing.T) {
 	t.Parallel()
-	store, dir := &objstore.Memory{}, t.TempDir()
+	store, dir := &membucket.Store{}, t.TempDir()
 	c := startArchiving(t, dir, store, "object.storage.interval.ms=3600000")
 	c.awaitBackup("Current")
 	_, err := backup.Take(t.Context(), backup.Options{Bucket: store, LogDirs: []string{dir}, Progress: t.Output()})
@@ -114,7 +115,7 @@ func TestDevModeRefusesABucket(t *testing.T) {
 }
 
 func hangingBucket() objstore.Store {
-	return objstore.Intercept(&objstore.Memory{}, func(ctx context.Context, _ objstore.Op, _ string, _ func() error) error {
+	return objstore.Intercept(&membucket.Store{}, func(ctx context.Context, _ objstore.Op, _ string, _ func() error) error {
 		<-ctx.Done()
 		return ctx.Err()
 	})
@@ -123,7 +124,7 @@ func hangingBucket() objstore.Store {
 func TestRestartDoesNotHideTheAgeOfTheBackup(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := startArchiving(t, dir, &objstore.Memory{})
+	c := startArchiving(t, dir, &membucket.Store{})
 	c.awaitBackup("Current")
 	c.end()
 	stopped := time.Now()
@@ -139,7 +140,7 @@ func TestRestartDoesNotHideTheAgeOfTheBackup(t *testing.T) {
 func TestDeniedAccessStopsOnlyAnEmptyVolume(t *testing.T) {
 	t.Parallel()
 	failing := func(err error) objstore.Store {
-		return objstore.Intercept(&objstore.Memory{}, func(context.Context, objstore.Op, string, func() error) error { return err })
+		return objstore.Intercept(&membucket.Store{}, func(context.Context, objstore.Op, string, func() error) error { return err })
 	}
 	dir := t.TempDir()
 	if err := newArchiving(t, dir, failing(objstore.ErrDenied)).Start(t.Context()); !errors.Is(err, objstore.ErrDenied) {
@@ -193,7 +194,7 @@ func TestEmptyVolumeWaitsForItsBucket(t *testing.T) {
 	t.Parallel()
 	used := usedBucket(t)
 	for _, failure := range []error{errors.New("connection refused"), objstore.ErrSetup} {
-		for store, want := range map[*objstore.Memory]error{used: bucket.ErrRefused, {}: nil} {
+		for store, want := range map[*membucket.Store]error{used: bucket.ErrRefused, {}: nil} {
 			var back atomic.Bool
 			dir := t.TempDir()
 			s := newArchiving(t, dir, awayUntil(&back, failure, store))
@@ -224,10 +225,10 @@ func TestUncheckedVolumeOfAnEarlierReleaseAsksItsBucket(t *testing.T) {
 	if err := newArchiving(t, dir, usedBucket(t)).Start(t.Context()); !errors.Is(err, bucket.ErrOtherCluster) {
 		t.Errorf("got %v", err)
 	}
-	startArchiving(t, dir, &objstore.Memory{}).end()
+	startArchiving(t, dir, &membucket.Store{}).end()
 
 	// The answer counts for good.
-	c := startArchiving(t, dir, awayUntil(new(atomic.Bool), errors.New("<away>"), &objstore.Memory{}))
+	c := startArchiving(t, dir, awayUntil(new(atomic.Bool), errors.New("<away>"), &membucket.Store{}))
 	c.awaitBackup("Failing")
 	c.page(200, "/readyz")
 	pageHas(t, c.page(200, "/console/"), "The backup is not current", "&lt;away&gt;")
@@ -244,7 +245,7 @@ func TestClusterWithDataStaysReadyWhenItsBucketRefusesIt(t *testing.T) {
 }
 
 func TestOnlyTheControllerArchives(t *testing.T) {
-	f, store := newFakeCluster(t), &objstore.Memory{}
+	f, store := newFakeCluster(t), &membucket.Store{}
 	s := f.newBroker(withBucket...)
 	s.bucket = store
 	c := f.start(s)

@@ -23,6 +23,7 @@ import (
 	"kaas/cluster/trash"
 	"kaas/internal/testkit/storetest"
 	"kaas/internal/testkit/testutil"
+	"kaas/kube"
 	"kaas/kube/client"
 	"kaas/kube/filestore"
 	"kaas/meta"
@@ -61,6 +62,15 @@ func (b brokerConnection) Delete(ctx context.Context, kind meta.Kind, name, uid 
 	return b.ResourceStore.Delete(ctx, kind, name, uid)
 }
 
+// quietRemote is an API server that was never rebuilt, and that hides no resource.
+type quietRemote struct{ meta.ResourceStore }
+
+func (quietRemote) EndWatchesAtGaps()                                          {}
+func (quietRemote) Predates(meta.Object) bool                                  { return false }
+func (quietRemote) Survivor(context.Context, meta.Object) (meta.Object, error) { return nil, nil }
+func (quietRemote) ReportRefusedSchemas(func() bool) (stop func())             { return func() {} }
+func (quietRemote) Close() error                                               { return nil }
+
 // soleLeases makes the only broker the controller, and counts it as live.
 type soleLeases struct{}
 
@@ -96,7 +106,7 @@ func newFakeCluster(t *testing.T) *fakeCluster {
 }
 
 func (f *fakeCluster) startOperator() {
-	f.operator = NewReconcilers(f.api, config.DefaultBroker(), obs.Discard(), ReconcilerHooks{})
+	f.operator = NewReconcilers(f.api, config.DefaultBroker(), obs.Discard(), kube.ReconcilerHooks{})
 	testutil.Must(f.t, f.operator.Start(f.t.Context()))
 }
 
@@ -108,7 +118,7 @@ func (f *fakeCluster) newBroker(overrides ...string) *Server {
 	testutil.Must(f.t, err)
 	api := lease.API{Client: f.client, Config: cfg, Logger: obs.Discard()}
 	s := New(Options{Config: cfg, Logger: obs.Discard(), LogLevel: new(slog.LevelVar), Kubernetes: api})
-	s.mode.(*clusterMode).testStore, s.testLeases = storetest.Plain(brokerConnection{f.api, &f.away}), soleLeases{}
+	s.mode.(*clusterMode).testStore, s.testLeases = quietRemote{storetest.Plain(brokerConnection{f.api, &f.away})}, soleLeases{}
 	return s
 }
 

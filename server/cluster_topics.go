@@ -46,7 +46,7 @@ type clusterTopics struct {
 type topicsOptions struct {
 	pool      *sharedvolume.Pool
 	self      *sharedvolume.Incarnation
-	upstream  meta.ResourceStore
+	upstream  cache.RemoteStore
 	namespace string
 	prefixes  *prefixes.Rule
 	// changed is told that WantedTopics has a new result. It must not block.
@@ -67,12 +67,7 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 		return resourceSetup{}, fmt.Errorf("the trash of standalone mode: %w", err)
 	}
 	vetRemoval := func(topic *meta.KafkaTopic) error { return admin.VetRemoval(s.config, s.policies, topic) }
-	var predates func(meta.Object) bool
-	var survivor func(context.Context, meta.Object) (meta.Object, error)
-	if store, ok := o.upstream.(cache.RemoteStore); ok {
-		store.EndWatchesAtGaps()
-		predates, survivor = store.Predates, store.Survivor
-	}
+	o.upstream.EndWatchesAtGaps()
 	cache, err := cache.Open(cache.Options{
 		Upstream: o.upstream, Volume: removals, Logger: s.logger, Clock: time.Now,
 		FS: vfs.OS, Dir: o.self.CacheDir, Namespace: o.namespace, Cluster: s.config.KubernetesClusterName, NodeID: s.config.NodeID,
@@ -81,10 +76,10 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 		StandaloneConfigs: func() ([]*meta.KafkaBrokerConfig, error) { return standaloneBrokerConfigs(home) },
 
 		InternalTopicsMayGrow: s.config.ControllerUnstableAllowInternalCoordinatorPartitionIncrease,
-		Predates:              predates,
+		Predates:              o.upstream.Predates,
 		LostTopics:            removals.LostTopics,
 		KeptTopics:            removals.KeptTopics,
-		Survivor:              survivor,
+		Survivor:              o.upstream.Survivor,
 		SaveMissing:           newMissingSaver(home, o.self.CacheDir, s.logger).save,
 		IsController:          func() bool { return o.pool.Log().Current().Controller == s.config.NodeID },
 		Prefixes:              o.prefixes,
@@ -112,7 +107,7 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 		defer cancel()
 		cache.Follow(ctx)
 	}
-	return resourceSetup{resources: cache, adminResources: cache.Live(), vetRemoval: vetRemoval, brokerStarted: follow, explainUnclaimed: t.withHint}, nil
+	return resourceSetup{resources: cache, cache: cache, adminResources: cache.Live(), vetRemoval: vetRemoval, brokerStarted: follow, explainUnclaimed: t.withHint}, nil
 }
 
 // WantedTopics implements controller.Topics. Before its first list the cache may have topics that

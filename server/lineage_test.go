@@ -9,13 +9,14 @@ import (
 
 	"kaas/internal/lineage"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 )
 
 // moment is the three histories of a cluster after its broker has stopped.
 type moment struct {
 	dir    string
-	bucket *objstore.Memory
+	bucket *membucket.Store
 	leases lineage.Cluster
 }
 
@@ -50,7 +51,7 @@ func (f *fakeCluster) runFrom(m moment) moment {
 	for volume, mark := range c.incarnation.run.Marks() {
 		leases.Marks[volume] = []lineage.Mark{mark}
 	}
-	return moment{c.config.LogDirs[0], c.bucket.(*objstore.Memory), leases}
+	return moment{c.config.LogDirs[0], c.bucket.(*membucket.Store), leases}
 }
 
 // outcomeOfStart returns one of the words in TestVolumeBucketAndKubernetes, and the broker's reason.
@@ -102,7 +103,7 @@ func TestVolumeBucketAndKubernetes(t *testing.T) {
 		clone   older,clone               refused refused refused refused serves
 		clone   foreign,newer             waits   waits   waits   waits   waits`
 	f := newFakeCluster(t)
-	states := map[string]moment{"empty": {dir: t.TempDir(), bucket: &objstore.Memory{}}}
+	states := map[string]moment{"empty": {dir: t.TempDir(), bucket: &membucket.Store{}}}
 	states["foreign"] = f.runFrom(states["empty"])
 	states["older"] = f.runFrom(states["empty"])
 	states["newer"] = f.runFrom(states["older"])
@@ -149,7 +150,7 @@ func wantOutcome(t *testing.T, s *Server, bucketBefore objstore.Store, want stri
 
 func TestSnapshotOfARunningBrokerDoesNotStart(t *testing.T) {
 	t.Parallel()
-	dir, store := testutil.MemoryDir(t), &objstore.Memory{}
+	dir, store := testutil.MemoryDir(t), &membucket.Store{}
 	c := startArchiving(t, dir, store)
 	c.awaitBackup("Current")
 	snapshot := copyOfVolume(t, dir)
@@ -168,7 +169,7 @@ func TestSnapshotOfARunningBrokerDoesNotStart(t *testing.T) {
 
 func TestCopyOfAStoppedBrokerServesWithoutThePrefix(t *testing.T) {
 	t.Parallel()
-	dir, store := testutil.MemoryDir(t), &objstore.Memory{}
+	dir, store := testutil.MemoryDir(t), &membucket.Store{}
 	c := startArchiving(t, dir, store)
 	c.awaitBackup("Current")
 	c.end()

@@ -28,7 +28,7 @@ func (s *Server) brokerCluster() *broker.Cluster {
 	if i == nil {
 		return nil
 	}
-	return &broker.Cluster{Log: i.log, Self: i.ID, Peers: i.peers, Liveness: i.lease}
+	return &broker.Cluster{Log: i.log, Self: i.ID, Peers: i.peers, Liveness: i.lease, Cache: s.cache}
 }
 
 func (s *Server) adminCluster() *admin.Cluster {

@@ -6,6 +6,7 @@ import (
 	"kaas/auth"
 	"kaas/cluster/controller"
 	"kaas/cluster/trash"
+	"kaas/kube/cache"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/capacity"
@@ -35,6 +36,8 @@ type resourceSetup struct {
 	capacity *capacity.Ledger
 
 	resources meta.ResourceStore
+	// cache is the same as resources in cluster mode, and nil in the others.
+	cache *cache.Cache
 	// adminResources is the remote store for admin requests, if resources is a cache of it.
 	adminResources meta.ResourceStore
 	// wantedTopics are the topics that the controller places. Only cluster mode sets it.

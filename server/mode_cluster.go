@@ -30,7 +30,7 @@ type clusterMode struct {
 	// restarted is Options.Restarted.
 	restarted bool
 	// testStore replaces the store over client.
-	testStore meta.ResourceStore
+	testStore cache.RemoteStore
 	// testExpected is what Server.testLeases remember.
 	testExpected lineage.Cluster
 
@@ -59,7 +59,7 @@ func (m *clusterMode) openResources(ctx context.Context, s *Server) (_ resourceS
 	return setup, err
 }
 
-func (m *clusterMode) openStore(s *Server) (meta.ResourceStore, error) {
+func (m *clusterMode) openStore(s *Server) (cache.RemoteStore, error) {
 	if m.testStore != nil {
 		return m.testStore, nil
 	}
@@ -71,11 +71,9 @@ func (m *clusterMode) openStore(s *Server) (meta.ResourceStore, error) {
 	return store, nil
 }
 
-func (m *clusterMode) startBackground(s *Server, store meta.ResourceStore) {
-	if remote, ok := store.(cache.RemoteStore); ok {
-		stop := remote.ReportRefusedSchemas(s.appliesManifests)
-		s.onStop("the status of refused schemas", func(context.Context) error { stop(); return nil })
-	}
+func (m *clusterMode) startBackground(s *Server, store cache.RemoteStore) {
+	stop := store.ReportRefusedSchemas(s.appliesManifests)
+	s.onStop("the status of refused schemas", func(context.Context) error { stop(); return nil })
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { createInternalTopics(ctx, s) })

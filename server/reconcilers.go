@@ -10,9 +10,6 @@ import (
 	"kaas/meta/config"
 )
 
-// ReconcilerHooks connect the reconcilers to a broker in the same process.
-type ReconcilerHooks = kube.ReconcilerHooks
-
 // Reconcilers stop like the other parts of a server. Set the options before Start.
 type Reconcilers struct {
 	kube.Reconcilers
@@ -20,7 +17,7 @@ type Reconcilers struct {
 }
 
 // NewReconcilers returns reconcilers that are not running yet.
-func NewReconcilers(store meta.ResourceStore, cfg *config.Broker, logger *slog.Logger, hooks ReconcilerHooks) *Reconcilers {
+func NewReconcilers(store meta.ResourceStore, cfg *config.Broker, logger *slog.Logger, hooks kube.ReconcilerHooks) *Reconcilers {
 	r := &Reconcilers{kube.Reconcilers{Store: store, Config: cfg, Logger: logger, Hooks: hooks}, &stopStack{}}
 	r.Started = func(kind meta.Kind, stop func()) {
 		r.onStop("the "+string(kind)+" reconciler", bounded(limits.StopStepTimeout, func() error { stop(); return nil }))

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"kaas/internal/testkit/testutil"
+	"kaas/kube"
 	"kaas/kube/filestore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -31,7 +32,7 @@ func TestReconcilersRunWithoutABroker(t *testing.T) {
 	cfg, _, err := config.LoadBroker(nil, nil, []string{"num.partitions=3"})
 	testutil.Must(t, err)
 
-	r := NewReconcilers(store, cfg, obs.Discard(), ReconcilerHooks{})
+	r := NewReconcilers(store, cfg, obs.Discard(), kube.ReconcilerHooks{})
 	testutil.Must(t, r.Start(t.Context()))
 	t.Cleanup(func() { testutil.Must(t, r.Shutdown(context.Background())) })
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kaas/internal/testkit/testutil"
+	"kaas/kube"
 	"kaas/kube/filestore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -29,7 +30,7 @@ func TestTieringStaysInForceWhenItsFieldGoesMissing(t *testing.T) {
 	t.Cleanup(func() { testutil.Must(t, store.Close()) })
 	cfg, _, err := config.LoadBroker(nil, nil, []string{"object.storage.url=s3://backups", "remote.log.storage.system.enable=true"})
 	testutil.Must(t, err)
-	r := NewReconcilers(store, cfg, obs.Discard(), ReconcilerHooks{})
+	r := NewReconcilers(store, cfg, obs.Discard(), kube.ReconcilerHooks{})
 	testutil.Must(t, r.Start(t.Context()))
 	t.Cleanup(func() { testutil.Must(t, r.Shutdown(context.Background())) })
 	get := func(name string) *meta.KafkaTopic {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
@@ -38,7 +39,7 @@ func (s *Server) startReconcilers(ctx context.Context) error {
 	if !s.mode.runsReconcilers() {
 		return s.security.start(ctx)
 	}
-	s.reconcilers = NewReconcilers(s.resources, s.config, s.logger, ReconcilerHooks{
+	s.reconcilers = NewReconcilers(s.resources, s.config, s.logger, kube.ReconcilerHooks{
 		Capacity:            s.capacity,
 		ExistingTopicID:     s.existingTopicID,
 		ExistingPartitions:  s.existingPartitions,

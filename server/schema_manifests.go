@@ -34,7 +34,7 @@ func (s *Server) startSchemaManifests(ctx context.Context) error {
 // stands in, so that a new manifest still gets a status.
 func (s *Server) appliesManifests() bool {
 	// Resources from the cache file may have been changed or removed long ago.
-	if cache, ok := s.resources.(interface{ Listed(meta.Kind) bool }); ok && !cache.Listed(meta.KindSchema) {
+	if s.cache != nil && !s.cache.Listed(meta.KindSchema) {
 		return false
 	}
 	image := s.images.Load()

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/logstore/layout"
@@ -59,7 +59,7 @@ func TestUploadReportsDamage(t *testing.T) {
 	for name, sealed := range map[string]bool{"sealed": true, "active": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startArchiving(t, damagedPayments(t, sealed), &objstore.Memory{})
+			c := startArchiving(t, damagedPayments(t, sealed), &membucket.Store{})
 			testutil.Await(t, "the batch is refused", func() bool { return c.refusesOffset("pay", 1) })
 			if c.refusesOffset("pay", 0) || c.refusesOffset("pay", 2) {
 				t.Error("an intact batch is refused")

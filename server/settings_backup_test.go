@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"kaas/archive/backup"
-	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/meta/settingsfile"
@@ -23,7 +23,7 @@ func TestBackupsKeepTheSettingsThatTheVolumeLoses(t *testing.T) {
 	for mode, prepare := range archivingModes(slices.Concat(strongSettings, withBucket)) {
 		for loss, lose := range losses {
 			t.Run(mode+" "+loss, func(t *testing.T) {
-				store := new(objstore.Memory)
+				store := new(membucket.Store)
 				c := prepare(t, store)()
 				home, directory := c.config.LogDirs[0], filepath.Join(t.TempDir(), "backup")
 				backUp := func(topic string) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"kaas/archive/backup"
-	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 	"kaas/meta/settingsfile"
@@ -198,7 +198,7 @@ func TestBackupsRecordTheSettings(t *testing.T) {
 	const bucketLine = "object.storage.url=s3://memory"
 	for mode, prepare := range archivingModes(slices.Concat(strongSettings, withBucket)) {
 		t.Run(mode, func(t *testing.T) {
-			store := new(objstore.Memory)
+			store := new(membucket.Store)
 			c := prepare(t, store)()
 			c.fill("orders", 1, nil)
 			c.cutNow()

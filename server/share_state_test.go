@@ -19,7 +19,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord"
 	"kaas/coord/share"
-	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/meta"
@@ -197,7 +197,7 @@ func TestRestoreHasTheShareStateOfItsCut(t *testing.T) {
 			testutil.Await(t, "the log is pruned", func() bool { return c.store.Get(meta.ShareGroupStateTopic, 0).LogStartOffset() > 1 })
 			o := backup.Options{Dir: t.TempDir(), LogDirs: c.config.LogDirs}
 			if target == "bucket" {
-				o.Dir, o.Bucket = "", new(objstore.Memory)
+				o.Dir, o.Bucket = "", new(membucket.Store)
 			}
 			_, err := backup.Take(t.Context(), o)
 			testutil.Must(t, err)

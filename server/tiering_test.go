@@ -20,6 +20,7 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
@@ -28,7 +29,7 @@ import (
 type tieredBroker struct {
 	*configured
 	dir    string
-	memory *objstore.Memory
+	memory *membucket.Store
 	// down fails all requests. GETs of segment objects hang until heldGets is closed, if it is set.
 	down     atomic.Bool
 	heldGets atomic.Pointer[chan struct{}]
@@ -40,7 +41,7 @@ var tieredEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func startTiered(t *testing.T) *tieredBroker {
 	t.Parallel()
-	b := &tieredBroker{dir: t.TempDir(), memory: &objstore.Memory{}}
+	b := &tieredBroker{dir: t.TempDir(), memory: &membucket.Store{}}
 	b.start(t)
 	b.fill("orders", 0, map[string]*string{"remote.storage.enable": new("true"), "retention.ms": new("-1"), "local.retention.ms": new("1")})
 	return b
@@ -256,7 +257,7 @@ func TestUnusableCacheDirectoryStopsTheStart(t *testing.T) {
 	testutil.Must(t, os.WriteFile(file, nil, 0o600))
 	cfg, _ := tlsTestConfig(t, "listeners=PLAINTEXT://127.0.0.1:0", "log.dirs="+t.TempDir(), "object.storage.url=s3://memory", "object.storage.cache.dir="+file)
 	s := newServer(cfg)
-	s.bucket = &objstore.Memory{}
+	s.bucket = &membucket.Store{}
 	if err := s.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "object.storage.cache.dir") {
 		t.Errorf("got %v", errors.Join(err, s.Shutdown(t.Context())))
 	}

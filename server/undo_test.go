@@ -12,7 +12,9 @@ import (
 	"kaas/archive/undo"
 	"kaas/cluster/trash"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
+	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
@@ -73,7 +75,7 @@ func archivingModes(overrides []string) map[string]func(*testing.T, objstore.Sto
 			f.stopOperator() // it needs the brokers' settings to accept a tiered topic
 			cfg, _, err := config.LoadBroker(nil, nil, overrides)
 			testutil.Must(t, err)
-			f.operator = NewReconcilers(f.api, cfg, obs.Discard(), ReconcilerHooks{})
+			f.operator = NewReconcilers(f.api, cfg, obs.Discard(), kube.ReconcilerHooks{})
 			testutil.Must(t, f.operator.Start(t.Context()))
 			return func() *configured {
 				s := f.newBroker(overrides...)
@@ -89,7 +91,7 @@ func TestUndoOfOneTopic(t *testing.T) {
 	overrides := append([]string{"topic.trash.retention.ms=0", "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=1"}, withBucket...)
 	for mode, prepare := range archivingModes(overrides) {
 		t.Run(mode, func(t *testing.T) {
-			store := new(objstore.Memory)
+			store := new(membucket.Store)
 			start := prepare(t, store)
 			c := start()
 			otherID := c.fill("other", 1, keptForEver)
@@ -154,7 +156,7 @@ func TestUndoOfATieredTopicDownloadsNoClosedSegment(t *testing.T) {
 	}, withBucket...)
 	for mode, prepare := range archivingModes(overrides) {
 		t.Run(mode, func(t *testing.T) {
-			store := new(objstore.Memory)
+			store := new(membucket.Store)
 			c := prepare(t, store)()
 			awaitEviction := func(end int64) {
 				testutil.Await(t, "all records are evicted", func() bool {

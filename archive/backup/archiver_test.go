@@ -19,6 +19,7 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -30,7 +31,7 @@ import (
 type archived struct {
 	t        *testing.T
 	dirs     []string
-	memory   *objstore.Memory
+	memory   *membucket.Store
 	archiver *Archiver
 	term     *term
 	logged   lockedBuffer
@@ -55,8 +56,8 @@ func (b *lockedBuffer) String() string {
 	return b.b.String()
 }
 
-func archive(t *testing.T, memory *objstore.Memory, dirs ...string) *archived {
-	a := &archived{t: t, dirs: dirs, memory: cmp.Or(memory, new(objstore.Memory))}
+func archive(t *testing.T, memory *membucket.Store, dirs ...string) *archived {
+	a := &archived{t: t, dirs: dirs, memory: cmp.Or(memory, new(membucket.Store))}
 	store := objstore.Intercept(a.memory, func(ctx context.Context, op objstore.Op, key string, call func() error) error {
 		if f := a.intercept.Load(); f != nil {
 			return (*f)(ctx, op, key, call)

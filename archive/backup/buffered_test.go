@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -78,7 +78,7 @@ func TestBackupsBesideAStoreThatCannotWriteItsBuffers(t *testing.T) {
 
 	v.target = filepath.Join(testutil.MemoryDir(t), "backup")
 	testutil.Must(t, v.backUpAndRestore())
-	other := archive(t, new(objstore.Memory), dir)
+	other := archive(t, new(membucket.Store), dir)
 	_, err = Take(t.Context(), Options{Bucket: other.memory, LogDirs: []string{dir}})
 	testutil.Must(t, err)
 	restores("a backup into a bucket", other)

@@ -13,6 +13,7 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -117,7 +118,7 @@ func TestFirstBackupSendsPartitionsTogether(t *testing.T) {
 	for i := range uploads {
 		f.append(fmt.Sprint("large-", i), 0, largeBatches(0, 1))
 	}
-	store := objstore.Intercept(new(objstore.Memory), together(t, uploads, objstore.OpPut, "chunks/"))
+	store := objstore.Intercept(new(membucket.Store), together(t, uploads, objstore.OpPut, "chunks/"))
 	_, err := Take(t.Context(), Options{Bucket: store, LogDirs: []string{f.data}})
 	testutil.Must(t, err)
 }

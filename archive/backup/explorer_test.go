@@ -16,6 +16,7 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 )
@@ -99,7 +100,7 @@ func explore(t *testing.T, fault fault, at int64) (requests int64) {
 	f, began := newFixture(t), time.Now()
 	e := &exploration{fault: fault, delayed: make(chan func(), 1)}
 	clock := func() time.Time { return began.Add(time.Duration(e.hours.Load()) * time.Hour) }
-	e.archived = archive(t, &objstore.Memory{Clock: clock}, f.data)
+	e.archived = archive(t, &membucket.Store{Clock: clock}, f.data)
 	e.archiver.options.clock, e.archiver.options.gatherRounds, e.archiver.options.RestoreWindow = clock, 2, time.Hour
 	e.archiver.store.Store = latePuts{e.archiver.store.Store, e}
 	e.at.Store(at)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"kaas/internal/limits"
-	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -38,7 +38,7 @@ func TestBackupHasOnlyWhatTheBrokerReadsOfResources(t *testing.T) {
 	slices.Sort(want)
 
 	toBucket := f.Options
-	toBucket.Dir, toBucket.Bucket = "", new(objstore.Memory)
+	toBucket.Dir, toBucket.Bucket = "", new(membucket.Store)
 	for name, o := range map[string]Options{"directory": f.Options, "bucket": toBucket} {
 		_, err := Take(t.Context(), o)
 		testutil.Must(t, err)

@@ -20,6 +20,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/crc32c"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/kube/filestore"
@@ -32,14 +33,14 @@ import (
 // filledBucket is a bucket whose cuts the test writes, a minute apart and long ago.
 type filledBucket struct {
 	t      *testing.T
-	store  *objstore.Memory
+	store  *membucket.Store
 	writer *bucket.Writer
 	cut    bucket.Cut
 	want   map[string]string // as contents returns it
 }
 
 func newFilledBucket(t *testing.T) *filledBucket {
-	b := &filledBucket{t: t, store: new(objstore.Memory), want: map[string]string{"/resources/user.yaml": "keys"}}
+	b := &filledBucket{t: t, store: new(membucket.Store), want: map[string]string{"/resources/user.yaml": "keys"}}
 	b.cut = bucket.Cut{Time: time.Now().Add(-time.Hour), NodeID: 7, Files: []bucket.File{{Path: "resources/user.yaml", Mode: 0o600, Content: []byte("keys")}}}
 	var err error
 	b.writer, err = bucket.Claim(t.Context(), b.store, bucket.PlaceAt(vfs.OS, testutil.MemoryDir(t), "one"), bucket.Options{Window: 24 * time.Hour})

@@ -16,6 +16,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/crc32c"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 )
@@ -27,7 +28,7 @@ var (
 
 // world is a bucket with a clock. It fails the test if a key gets two contents.
 type world struct {
-	*objstore.Memory
+	*membucket.Store
 	t      testing.TB
 	now    time.Time
 	window time.Duration
@@ -41,7 +42,7 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	w := &world{t: t, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), window: 2 * time.Hour, sums: map[string]uint32{}, requests: map[objstore.Op]int{}}
-	w.Memory = &objstore.Memory{Clock: func() time.Time { return w.now.Add(w.storeSkew) }}
+	w.Store = &membucket.Store{Clock: func() time.Time { return w.now.Add(w.storeSkew) }}
 	return w
 }
 
@@ -54,7 +55,7 @@ func (w *world) Put(ctx context.Context, key string, body io.ReaderAt, sizeBytes
 	}
 	w.sums[key] = crc32c.Sum(content)
 	w.mu.Unlock()
-	return w.Memory.Put(ctx, key, body, sizeBytes)
+	return w.Store.Put(ctx, key, body, sizeBytes)
 }
 
 // store counts requests.
@@ -112,7 +113,7 @@ func (w *world) content(key string) []byte {
 }
 
 func (w *world) overwrite(key string, content []byte) {
-	testutil.Must(w.t, w.Memory.Put(ctx, key, bytes.NewReader(content), int64(len(content))))
+	testutil.Must(w.t, w.Store.Put(ctx, key, bytes.NewReader(content), int64(len(content))))
 }
 
 func (w *world) remove(keys ...string) { testutil.Must(w.t, w.Delete(ctx, keys)) }

@@ -15,6 +15,7 @@ import (
 
 	"kaas/archive/httpstore"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -28,7 +29,7 @@ func breakBody(w http.ResponseWriter, _ *http.Request) {
 // retriedFor returns for how long a request that always fails with an error is repeated.
 func retriedFor(t *testing.T, failure error, afterSuccess bool) (took time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
-		s := httpstore.Retrying(objstore.Intercept(new(objstore.Memory), func(_ context.Context, op objstore.Op, _ string, call func() error) error {
+		s := httpstore.Retrying(objstore.Intercept(new(membucket.Store), func(_ context.Context, op objstore.Op, _ string, call func() error) error {
 			if op == objstore.OpList {
 				return call()
 			}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -28,7 +29,7 @@ var contract = map[string]func(*testing.T, objstore.Store){
 // TestContractInMemory keeps the store of the unit tests equal to the real servers.
 func TestContractInMemory(t *testing.T) {
 	for name, test := range contract {
-		t.Run(name, func(t *testing.T) { test(t, &objstore.Memory{}) })
+		t.Run(name, func(t *testing.T) { test(t, &membucket.Store{}) })
 	}
 }
 

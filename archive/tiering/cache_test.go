@@ -22,6 +22,7 @@ import (
 	"kaas/archive/bucket"
 	"kaas/codec/batch"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/remotelog"
@@ -32,7 +33,7 @@ const patience = 30 * time.Second
 // fixture is a bucket in memory, whose GETs a test can hold or fail.
 type fixture struct {
 	t      *testing.T
-	memory *objstore.Memory
+	memory *membucket.Store
 	writer *bucket.Writer
 	log    lockedBuffer
 	onGet  atomic.Pointer[func(context.Context, string) error]
@@ -58,7 +59,7 @@ func (b *lockedBuffer) String() string {
 
 func newFixture(t *testing.T) *fixture {
 	t.Parallel()
-	f := &fixture{t: t, memory: &objstore.Memory{}}
+	f := &fixture{t: t, memory: &membucket.Store{}}
 	f.claim()
 	return f
 }
@@ -321,7 +322,7 @@ func TestReadersShareADownloadThatOutlivesThem(t *testing.T) {
 }
 
 func TestCachedReadDoesNotAllocate(t *testing.T) {
-	f := &fixture{t: t, memory: &objstore.Memory{}}
+	f := &fixture{t: t, memory: &membucket.Store{}}
 	f.claim()
 	l := f.upload(0, 1, 10, sized(1000))
 	c := f.cache(1<<20, patient, func(c *Cache) { c.timing.tick = time.Hour })

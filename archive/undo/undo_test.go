@@ -19,6 +19,7 @@ import (
 	"kaas/cluster/trash"
 	"kaas/codec/batch"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -32,7 +33,7 @@ var ordersID = meta.UUID{0: 7, 15: 7}
 // fixture is a bucket whose cut the test writes, and an empty broker of the same cluster.
 type fixture struct {
 	t      *testing.T
-	store  *objstore.Memory
+	store  *membucket.Store
 	writer *bucket.Writer
 	cut    bucket.Cut
 	home   string
@@ -40,7 +41,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Parallel()
-	f := &fixture{t: t, store: new(objstore.Memory), home: testutil.MemoryDir(t)}
+	f := &fixture{t: t, store: new(membucket.Store), home: testutil.MemoryDir(t)}
 	place := testutil.MemoryDir(t)
 	var err error
 	f.writer, err = bucket.Claim(t.Context(), f.store, bucket.Place{Volume: vfs.VolumeAt(vfs.OS, place), Dir: place, ClusterID: "one"}, bucket.Options{})

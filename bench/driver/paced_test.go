@@ -25,7 +25,7 @@ func slowEcho(t *testing.T, stall time.Duration, frames, frameBytes int) string 
 		}
 		defer conn.Close()
 		_, _ = io.CopyN(conn, conn, 1) // the run has begun; it tells what fails
-		<-time.After(stall)
+		time.Sleep(stall)
 		_, _ = io.CopyN(conn, conn, int64(frames*frameBytes-1))
 	}()
 	return listener.Addr().String()

@@ -41,7 +41,7 @@ type addTransaction struct {
 	producerID int64
 	epoch      int16
 	verifyOnly bool
-	partitions []TopicPartition
+	partitions []txn.TopicPartition
 	codes      []int16
 	bare       []string // topics that were named without a partition
 }
@@ -77,7 +77,7 @@ func (x *addTransaction) add(topic string, partitions []int32) {
 		x.bare = append(x.bare, topic)
 	}
 	for _, p := range partitions {
-		x.partitions, x.codes = append(x.partitions, TopicPartition{Topic: topic, Partition: p}), append(x.codes, 0)
+		x.partitions, x.codes = append(x.partitions, txn.TopicPartition{Topic: topic, Partition: p}), append(x.codes, 0)
 	}
 }
 
@@ -174,7 +174,7 @@ func (c *Coordinators) checkAdd(r *codec.Request, version int16, x *addTransacti
 	return false
 }
 
-func (c *Coordinators) checkAddPartition(r *codec.Request, version int16, p TopicPartition) int16 {
+func (c *Coordinators) checkAddPartition(r *codec.Request, version int16, p txn.TopicPartition) int16 {
 	if version < 4 && (meta.IsInternalTopicName(p.Topic) || !c.allowed(r, auth.OperationWrite, auth.ResourceTopic, p.Topic)) {
 		return kerr.TopicAuthorizationFailed.Code
 	}

@@ -49,7 +49,7 @@ func (c *Coordinators) addOffsetsToTxn(r *codec.Request, request *kmsg.AddOffset
 	}
 	add := txn.AddRequest{
 		TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch,
-		Partitions: []TopicPartition{offsets},
+		Partitions: []txn.TopicPartition{offsets},
 	}
 	c.transactions.submit(request.TransactionalID, func(m *txn.Machine, t *coord.Turn) { m.AddPartitions(t, add, coord.Once(t, done)) }, done)
 }

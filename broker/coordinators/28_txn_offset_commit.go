@@ -10,6 +10,7 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/coord/group"
+	"kaas/coord/txn"
 )
 
 // TxnOffsetCommit (key 28), v0 to v6. Kafka: KafkaApis.handleTxnOffsetCommitRequest,
@@ -113,7 +114,7 @@ func (c *Coordinators) verifyCommit(request *kmsg.TxnOffsetCommitRequest, needed
 		return
 	}
 	add := request.Version >= txnCommitAdds
-	c.Enlist(request.TransactionalID, request.ProducerID, request.ProducerEpoch, []TopicPartition{partition}, add, func(codes []int16) {
+	c.Enlist(request.TransactionalID, request.ProducerID, request.ProducerEpoch, []txn.TopicPartition{partition}, add, func(codes []int16) {
 		code := verifiedCommit(request.Version, codes[0])
 		c.groups.submit(request.Group, func(m *group.Machine, t *coord.Turn) {
 			if code != 0 {

@@ -20,7 +20,7 @@ func FuzzPeerRequest(f *testing.F) {
 	f.Add(uint8(markers), encodeMarkers(marker{producerID: testProducerID, commit: true},
 		[]markerTarget{{topicID: placeholder}, {partition: 1}}))
 	f.Add(uint8(enlist), encodeEnlist(txn.AddRequest{
-		TransactionalID: "id", ProducerID: testProducerID, Partitions: []TopicPartition{{Topic: "orders"}},
+		TransactionalID: "id", ProducerID: testProducerID, Partitions: []txn.TopicPartition{{Topic: "orders"}},
 	}, true))
 	f.Add(uint8(shareState), (&share.StateRequest{Op: share.OpWrite}).Marshal())
 	f.Add(uint8(hold), []byte{1})

@@ -217,7 +217,7 @@ func (k *testCluster) initProducer(coordinator *testBroker) {
 
 func (b *testBroker) enlist(topic string, epoch int16, add bool) error {
 	codes := make(chan []int16, 1)
-	b.Enlist("id", testProducerID, epoch, []TopicPartition{{Topic: topic}}, add, func(c []int16) { codes <- c })
+	b.Enlist("id", testProducerID, epoch, []txn.TopicPartition{{Topic: topic}}, add, func(c []int16) { codes <- c })
 	return kerr.ErrorForCode((<-codes)[0])
 }
 

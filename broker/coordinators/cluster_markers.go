@@ -27,7 +27,7 @@ import (
 // markerJob is one attempt to write the markers of a transaction.
 type markerJob struct {
 	marker     marker
-	partitions []TopicPartition
+	partitions []txn.TopicPartition
 	// results start as MarkerDone. finished is called once when they are final.
 	results  []txn.MarkerResult
 	finished func()
@@ -119,7 +119,7 @@ func (c *cluster) sendMarkers(state *assignment.State, job markerJob) {
 }
 
 // markersByHolder leaves out the partitions in which the transaction cannot be open, or cannot be ended.
-func (c *cluster) markersByHolder(state *assignment.State, partitions []TopicPartition) map[assignment.IncarnationID]holderMarkers {
+func (c *cluster) markersByHolder(state *assignment.State, partitions []txn.TopicPartition) map[assignment.IncarnationID]holderMarkers {
 	holders := map[assignment.IncarnationID]holderMarkers{}
 	for place, named := range partitions {
 		for _, topic := range c.named(state, named.Topic) {
@@ -136,7 +136,7 @@ func (c *cluster) markersByHolder(state *assignment.State, partitions []TopicPar
 }
 
 // markerSettled reports whether a holder's answer makes another attempt needless.
-func (c *cluster) markerSettled(p TopicPartition, code int16) bool {
+func (c *cluster) markerSettled(p txn.TopicPartition, code int16) bool {
 	if code == kerr.InvalidProducerEpoch.Code || code == kerr.TransactionCoordinatorFenced.Code {
 		// A later marker has ended the transaction. If it came from this shard's next coordinator, this
 		// one cannot commit anything any more.

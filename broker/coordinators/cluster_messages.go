@@ -58,7 +58,7 @@ func decodeEnlist(body []byte) (request txn.AddRequest, add bool, err error) {
 	request = txn.AddRequest{TransactionalID: r.CompactString(), ProducerID: r.Int64(), ProducerEpoch: r.Int16(), ClientVersion: txn.Version2}
 	add = r.Bool()
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
-		request.Partitions = append(request.Partitions, TopicPartition{Topic: r.CompactString(), Partition: r.Int32()})
+		request.Partitions = append(request.Partitions, txn.TopicPartition{Topic: r.CompactString(), Partition: r.Int32()})
 	}
 	if !r.Ok() {
 		return txn.AddRequest{}, false, errMalformedMessage

@@ -209,7 +209,7 @@ func TestWaitingRequestGetsNotCoordinatorAtAnUnload(t *testing.T) {
 	testutil.Eventually(t, func() error { // again if its patience has ended before the unload
 		codes := make(chan []int16, 1)
 		stateOf(t, k.a.Coordinators)
-		k.a.Enlist("id", testProducerID, 1, []TopicPartition{{Topic: "data"}}, true, func(c []int16) { codes <- c })
+		k.a.Enlist("id", testProducerID, 1, []txn.TopicPartition{{Topic: "data"}}, true, func(c []int16) { codes <- c })
 		stateOf(t, k.a.Coordinators)
 		k.move(k.txnLogs, k.a, k.a)
 		if err := kerr.ErrorForCode((<-codes)[0]); err != kerr.NotCoordinator {
@@ -243,7 +243,7 @@ func TestOffsetsAtACoordinatorWhoseResourcesLag(t *testing.T) {
 func TestPeerMessages(t *testing.T) {
 	t.Parallel()
 	m, targets := marker{1 << 40, 2, 3, true, false, false}, []markerTarget{{meta.UUID{4}, 5, 6}, {meta.UUID{7}, 8, 9}}
-	request := txn.AddRequest{TransactionalID: "not UTF-8: \xff", ProducerID: 1, ProducerEpoch: 2, ClientVersion: txn.Version2, Partitions: []TopicPartition{{Topic: "t", Partition: 3}}}
+	request := txn.AddRequest{TransactionalID: "not UTF-8: \xff", ProducerID: 1, ProducerEpoch: 2, ClientVersion: txn.Version2, Partitions: []txn.TopicPartition{{Topic: "t", Partition: 3}}}
 	for _, c := range []struct {
 		body   []byte
 		decode func([]byte) ([]any, error)

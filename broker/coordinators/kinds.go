@@ -77,12 +77,12 @@ func addKind[M coord.Machine](c *Coordinators, newMachine func(shard int32) M, k
 }
 
 // partitionOf is the key's shard. It is false until FindCoordinator has created the topic.
-func (k *kind) partitionOf(key string) (TopicPartition, bool) {
+func (k *kind) partitionOf(key string) (txn.TopicPartition, bool) {
 	topic := k.topics.Topic(k.topic)
 	if topic == nil {
-		return TopicPartition{}, false
+		return txn.TopicPartition{}, false
 	}
-	return TopicPartition{Topic: k.topic, Partition: coord.PartitionFor(key, int32(topic.Partitions()))}, true
+	return txn.TopicPartition{Topic: k.topic, Partition: coord.PartitionFor(key, int32(topic.Partitions()))}, true
 }
 
 // submit routes an event to the key's shard. failed is called instead of run, perhaps on another

@@ -429,7 +429,7 @@ func (x *copying) write() {
 	output := x.partition % simOutputs
 	producer := c.producer
 	record := coordtest.Record{ProducerID: producer.producerID, Epoch: producer.epoch, Sequence: c.sequences[output], Value: fmt.Sprintf("%s@%d", x.key(), x.from+x.written)}
-	x.adding(TopicPartition{Topic: "out", Partition: output}, func() {
+	x.adding(txn.TopicPartition{Topic: "out", Partition: output}, func() {
 		x.try(func(done func(int16)) { w.produce(&producer, output, record, done) }, func() {
 			c.sequences[output]++
 			x.written++
@@ -439,13 +439,13 @@ func (x *copying) write() {
 	})
 }
 
-func (x *copying) adding(p TopicPartition, then func()) {
+func (x *copying) adding(p txn.TopicPartition, then func()) {
 	c := x.c
 	if c.version >= txn.Version2 {
 		then()
 		return
 	}
-	add := txn.AddRequest{TransactionalID: c.name, ProducerID: c.producer.producerID, ProducerEpoch: c.producer.epoch, Partitions: []TopicPartition{p}}
+	add := txn.AddRequest{TransactionalID: c.name, ProducerID: c.producer.producerID, ProducerEpoch: c.producer.epoch, Partitions: []txn.TopicPartition{p}}
 	x.try(func(done func(int16)) {
 		c.world.onTransactions(func(m *txn.Machine, t *coord.Turn) { m.AddPartitions(t, add, done) }, done)
 	}, then)
@@ -463,7 +463,7 @@ func (x *copying) commit() {
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "in", TopicID: simTopicID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
 	w.attempted[x.key()] = max(w.attempted[x.key()], p.Offset)
 	producer := c.producer
-	x.adding(TopicPartition{Topic: meta.ConsumerOffsetsTopic, Partition: simOffsetsShard}, func() {
+	x.adding(txn.TopicPartition{Topic: meta.ConsumerOffsetsTopic, Partition: simOffsetsShard}, func() {
 		x.try(func(done func(int16)) { w.commitOffset(&producer, req, done) }, x.end)
 	})
 }

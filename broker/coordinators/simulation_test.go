@@ -324,8 +324,8 @@ func (w *world) writeMarkers(m txn.Markers) {
 }
 
 // enlist is Coordinators.Enlist for one partition.
-func (w *world) enlist(c *request, p TopicPartition, done func(code int16)) {
-	add := txn.AddRequest{TransactionalID: c.id, ProducerID: c.producerID, ProducerEpoch: c.epoch, Partitions: []TopicPartition{p}, ClientVersion: txn.Version2}
+func (w *world) enlist(c *request, p txn.TopicPartition, done func(code int16)) {
+	add := txn.AddRequest{TransactionalID: c.id, ProducerID: c.producerID, ProducerEpoch: c.epoch, Partitions: []txn.TopicPartition{p}, ClientVersion: txn.Version2}
 	w.onTransactions(func(m *txn.Machine, t *coord.Turn) {
 		if c.version >= txn.Version2 {
 			m.AddPartitions(t, add, done)
@@ -356,7 +356,7 @@ func (w *world) produce(c *request, output int32, r coordtest.Record, done func(
 		return
 	}
 	guard := p.BeginVerification(r, c.version >= txn.Version2)
-	w.enlist(c, TopicPartition{Topic: "out", Partition: output}, func(enlisted int16) {
+	w.enlist(c, txn.TopicPartition{Topic: "out", Partition: output}, func(enlisted int16) {
 		w.inside(func() {
 			if enlisted == 0 {
 				err := p.Append(r, guard, func() { done(0) })
@@ -383,7 +383,7 @@ func (w *world) commitOffset(c *request, commit *kmsg.TxnOffsetCommitRequest, do
 			m.TxnOffsetCommit(t, commit, nil, answer)
 			return
 		}
-		w.enlist(c, TopicPartition{Topic: meta.ConsumerOffsetsTopic, Partition: simOffsetsShard}, func(code int16) {
+		w.enlist(c, txn.TopicPartition{Topic: meta.ConsumerOffsetsTopic, Partition: simOffsetsShard}, func(code int16) {
 			w.inside(func() {
 				w.onGroups(func(m *group.Machine, t *coord.Turn) {
 					if code != 0 {

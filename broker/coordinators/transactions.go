@@ -15,9 +15,6 @@ import (
 	"kaas/meta"
 )
 
-// TopicPartition names a partition of a transaction.
-type TopicPartition = txn.TopicPartition
-
 // transactionMachines returns what makes the machine of a shard of __transaction_state.
 func (c *Coordinators) transactionMachines() func(shard int32) *txn.Machine {
 	machine := txn.Config{
@@ -48,7 +45,7 @@ func (k *kind) coordinatorEpoch(shard int32) int32 {
 // the producer's transaction, or adds them to it. done is called once, on any
 // goroutine, with a code for each partition, after everything that the answer rests
 // on is on stable storage. Calls for one id are answered in their order.
-func (c *Coordinators) Enlist(id string, producerID int64, epoch int16, partitions []TopicPartition, add bool, done func(codes []int16)) {
+func (c *Coordinators) Enlist(id string, producerID int64, epoch int16, partitions []txn.TopicPartition, add bool, done func(codes []int16)) {
 	request := txn.AddRequest{TransactionalID: id, ProducerID: producerID, ProducerEpoch: epoch, Partitions: partitions, ClientVersion: txn.Version2}
 	if id == "" {
 		done(slices.Repeat([]int16{kerr.InvalidRequest.Code}, len(partitions)))
@@ -184,7 +181,7 @@ func (c *Coordinators) markerLog(topicName string, partition int32) (*logstore.P
 
 // markerResult says whether the coordinator has to try again. It has to for a partition that is
 // offline or led by another broker: the transaction is still open there.
-func (c *Coordinators) markerResult(p TopicPartition, err error) txn.MarkerResult {
+func (c *Coordinators) markerResult(p txn.TopicPartition, err error) txn.MarkerResult {
 	switch {
 	case err == nil:
 		return txn.MarkerDone

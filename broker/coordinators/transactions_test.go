@@ -105,7 +105,7 @@ func TestPreparedTransactionsOfAStartAreEnded(t *testing.T) {
 	})
 	code := ask(t, before, func(m *txn.Machine, turn *coord.Turn, done func(int16)) {
 		m.AddPartitions(turn, txn.AddRequest{TransactionalID: "id", ProducerID: 7, ProducerEpoch: producer.ProducerEpoch,
-			Partitions: []TopicPartition{{Topic: "data"}}, ClientVersion: txn.Version2}, done)
+			Partitions: []txn.TopicPartition{{Topic: "data"}}, ClientVersion: txn.Version2}, done)
 	})
 	end := ask(t, before, func(m *txn.Machine, turn *coord.Turn, done func(txn.EndResult)) {
 		m.EndTransaction(turn, txn.EndRequest{TransactionalID: "id", ProducerID: 7, ProducerEpoch: producer.ProducerEpoch, Commit: true, ClientVersion: txn.Version2}, done)

@@ -26,18 +26,25 @@ type Cluster struct {
 	Log assignment.Log
 	// Self is this broker's incarnation.
 	Self assignment.IncarnationID
-	// Liveness, which may be nil, knows of a broker's failure before Log does. See broker.Liveness.
-	Liveness interface {
-		HasFailed(*assignment.Incarnation) bool
-		Changed() <-chan struct{}
-	}
+	// Cache is the store that Options.Resources names.
+	Cache Cache
+	// Liveness may be nil.
+	Liveness Liveness
+}
+
+// Liveness knows of a broker's failure before the assignment does, which may wait for the volume.
+// Its methods must not block.
+type Liveness interface {
+	// HasFailed reports whether a broker is due to be declared dead. That can become false again.
+	HasFailed(*assignment.Incarnation) bool
+	// Changed returns a channel that is closed when HasFailed may have another result.
+	Changed() <-chan struct{}
 }
 
 // inCluster is the mode of a broker in a cluster. cluster_resources.go has the rest of it.
 type inCluster struct {
 	*Cluster
-	o     *Observer
-	cache cachedResources
+	o *Observer
 
 	// task runs applyAssignment, which rest keeps from taking all of the observer's time.
 	task    *watch.Task
@@ -76,7 +83,6 @@ func newInCluster(o *Observer) *inCluster {
 	m := &inCluster{
 		Cluster: o.Cluster,
 		o:       o,
-		cache:   asCache(o.Resources),
 		stopped: make(chan struct{}),
 		offered: map[partitionKey]*logstore.Partition{},
 		dirty:   map[meta.UUID]bool{},

@@ -13,33 +13,20 @@ import (
 	"kaas/meta"
 )
 
-// cachedResources is the resource store of a cluster; see kube/cache. It lists one
+// Cache is the resource store of a cluster; see kube/cache. It lists one
 // topic for each Kafka name, may be out of date, and does not let the broker write a status.
-type cachedResources interface {
+type Cache interface {
 	// Live is the store behind the cache.
 	Live() meta.ResourceStore
 	// MayClean reports whether retention and compaction may act on this state of a topic.
 	MayClean(*meta.KafkaTopic) bool
 }
 
-// uncached is a store that is never out of date.
-type uncached struct{ meta.ResourceStore }
-
-func (u uncached) Live() meta.ResourceStore     { return u.ResourceStore }
-func (uncached) MayClean(*meta.KafkaTopic) bool { return true }
-
-func asCache(resources meta.ResourceStore) cachedResources {
-	if cache, ok := resources.(cachedResources); ok {
-		return cache
-	}
-	return uncached{resources}
-}
-
 // keyOf is the Kafka name, because a topic can pass from one resource to another while it is served.
 func (*inCluster) keyOf(resource *meta.KafkaTopic) string { return resource.Status.TopicName }
 
 func (*inCluster) ignores(*meta.KafkaTopic) bool                 { return false }
-func (m *inCluster) mayClean(resource *meta.KafkaTopic) bool     { return m.cache.MayClean(resource) }
+func (m *inCluster) mayClean(resource *meta.KafkaTopic) bool     { return m.Cache.MayClean(resource) }
 func (*inCluster) afterFirstList(context.Context, []meta.Object) {}
 func (*inCluster) beforeWait(context.Context)                    {}
 func (*inCluster) describeSource(source string) string           { return source }
@@ -129,6 +116,6 @@ func (m *inCluster) trashedLog(topic string, partition int32) *logstore.Partitio
 
 // RestoreResource gives a topic in the trash of a cluster a resource again.
 func (o *Observer) RestoreResource(ctx context.Context, e *trash.Entry, replace bool) error {
-	r := trash.Restoration{Resources: o.inCluster().cache.Live(), Entry: e, Replace: replace, Vet: o.VetRemoval}
+	r := trash.Restoration{Resources: o.inCluster().Cache.Live(), Entry: e, Replace: replace, Vet: o.VetRemoval}
 	return r.ByAnnotation(ctx)
 }

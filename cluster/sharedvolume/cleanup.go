@@ -180,7 +180,7 @@ func (c *cleaner) clean(ctx context.Context, v Volume) error {
 		}
 	}
 	if err == nil && len(c.needed) == 0 {
-		err = errors.Join(v.files.Remove(filepath.Join(dir, FenceName)), v.files.Remove(dir))
+		err = errors.Join(v.files.Remove(filepath.Join(dir, layout.FenceName)), v.files.Remove(dir))
 		dir = filepath.Dir(dir)
 	}
 	if err == nil {
@@ -223,13 +223,13 @@ func (c *cleaner) cleanPartition(v Volume, d partitionDir, copies int) error {
 func (c *cleaner) cleanOther(v Volume, e vfs.Entry) error {
 	path := filepath.Join(v.dir(c.id), e.Name)
 	switch {
-	case e.Name == IncomingName && len(c.needed) > 0:
+	case e.Name == layout.IncomingName && len(c.needed) > 0:
 		return c.cleanIncoming(v, path)
 	case e.Dir && layout.IsAsideDir(e.Name, layout.DeleteDirSuffix):
-	case len(c.needed) > 0 || e.Name == FenceName: // a takeover reads the journal and the checkpoints
+	case len(c.needed) > 0 || e.Name == layout.FenceName: // a takeover reads the journal and the checkpoints
 		return nil
 	case isStoreFile(e), e.Dir && layout.IsAsideDir(e.Name, layout.FutureDirSuffix):
-	case strings.HasPrefix(e.Name, FenceName+"."), strings.HasPrefix(e.Name, ".nfs"), strings.HasPrefix(e.Name, ".fuse_hidden"):
+	case strings.HasPrefix(e.Name, layout.FenceName+"."), strings.HasPrefix(e.Name, ".nfs"), strings.HasPrefix(e.Name, ".fuse_hidden"):
 	default:
 		return c.pool.keep(v, c.id, path)
 	}

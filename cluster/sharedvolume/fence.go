@@ -14,6 +14,7 @@ import (
 	"kaas/cluster/assignment"
 	"kaas/internal/clock"
 	"kaas/internal/vfs"
+	"kaas/logstore/layout"
 )
 
 // ErrSealed says that the incarnation has been declared dead.
@@ -51,7 +52,7 @@ type Fence struct {
 
 // openFence succeeds only if the fence is live.
 func openFence(home Volume, id assignment.IncarnationID) (*Fence, error) {
-	name := filepath.Join(home.dir(id), FenceName)
+	name := filepath.Join(home.dir(id), layout.FenceName)
 	reader, err := home.files.OpenBlock(name)
 	if vfs.Refused(err) {
 		return nil, fmt.Errorf("the volume at %s does not support O_DIRECT, which the fence needs: %w", home.Path, err)
@@ -150,7 +151,7 @@ func (p *Pool) Proofs() *ProofMount { return p.Home().proofs }
 
 // seal overwrites the file, because its owner reads it through an open descriptor.
 func seal(home Volume, id assignment.IncarnationID) error {
-	name := filepath.Join(home.dir(id), FenceName)
+	name := filepath.Join(home.dir(id), layout.FenceName)
 	err := home.files.OverwriteBlock(name, fenceBlock(id, fenceSealed))
 	if vfs.IsAbsent(err) {
 		// Either it was sealed and cleaned up, or its owner has yet to create it and will then read the log.

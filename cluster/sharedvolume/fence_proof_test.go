@@ -11,6 +11,7 @@ import (
 	"kaas/cluster/assignment"
 	"kaas/internal/testkit/stalefs"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/layout"
 	"kaas/netio/peer"
 )
 
@@ -103,7 +104,7 @@ func TestProofSwitchesRunningBrokers(t *testing.T) {
 	}
 	third := enterProver(t, stalefs.MountAs(t, "sshfs", dir, stalefs.UntilReopened), 2)
 	testutil.Must(t, third.join(t))
-	if names := list(t, third.Dirs[0]); !slices.Equal(names, []string{FenceName, IncomingName}) {
+	if names := list(t, third.Dirs[0]); !slices.Equal(names, []string{layout.FenceName, layout.IncomingName}) {
 		t.Errorf("the proof has left %v", names)
 	}
 	for owner, sealer := range map[*prover]*prover{first: third, second: third, third: first} {
@@ -166,7 +167,7 @@ func TestFrozenBrokerIsProvedWhenItAnswers(t *testing.T) {
 
 func TestProofWritesOnlyProbes(t *testing.T) {
 	p := enterProver(t, t.TempDir(), 0)
-	for _, file := range []string{filepath.Join(relativeDir(p.ID), FenceName), "../fence.probe-x"} {
+	for _, file := range []string{filepath.Join(relativeDir(p.ID), layout.FenceName), "../fence.probe-x"} {
 		_, err := p.pool.Proofs().Do(t.Context(), ProofStep{Action: "write", File: file})
 		wantError(t, err, "not the name of a probe")
 	}

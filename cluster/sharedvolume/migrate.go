@@ -194,7 +194,7 @@ func moveLogDir(ctx context.Context, v Volume, from, to string, moves func(vfs.E
 // movesIn reports whether an entry of a plain directory belongs to its incarnation. What kaas does not know stays.
 func movesIn(e vfs.Entry) bool {
 	switch strings.TrimSuffix(e.Name, layout.TemporarySuffix) {
-	case checkpoint.MetaName, layout.LockName, layout.ResourcesName, layout.LocalResourcesName, layout.TrashName, FenceName, IncomingName, SizesName:
+	case checkpoint.MetaName, layout.LockName, layout.ResourcesName, layout.LocalResourcesName, layout.TrashName, layout.FenceName, layout.IncomingName, layout.SizesName:
 		return false
 	case vfs.MarkName: // it belongs to the lock file
 		return false

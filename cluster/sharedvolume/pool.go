@@ -15,15 +15,7 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/vfs"
-	"kaas/logstore/layout"
 	"kaas/logstore/volume"
-)
-
-// Names in the directory of an incarnation.
-const (
-	FenceName    = layout.FenceName
-	IncomingName = layout.IncomingName
-	SizesName    = layout.SizesName
 )
 
 // Names in a volume, and in its cluster directory.

@@ -200,7 +200,7 @@ func TestLocalIncarnationIsResumed(t *testing.T) {
 	if !second.Resumed || second.ID != first.ID {
 		t.Errorf("after a crash: %+v", second)
 	}
-	testutil.Must(t, os.Remove(filepath.Join(second.Dirs[0], FenceName)))
+	testutil.Must(t, os.Remove(filepath.Join(second.Dirs[0], layout.FenceName)))
 	if err := second.Fence.Check(); !errors.Is(err, ErrSealed) {
 		t.Errorf("a removed fence gives %v", err)
 	}
@@ -263,7 +263,7 @@ func TestDeclaredDeadBeforeItsFenceExists(t *testing.T) {
 	controller := openPool(t, Options{Dirs: []string{b}})
 	var once sync.Once
 	p := openPool(t, Options{Dirs: []string{a}, fs: &vfs.Faulty{FS: vfs.OS, Before: func(op vfs.Op) error {
-		if op.Kind == vfs.OpCreate && strings.HasPrefix(filepath.Base(op.Name), FenceName) {
+		if op.Kind == vfs.OpCreate && strings.HasPrefix(filepath.Base(op.Name), layout.FenceName) {
 			once.Do(func() {
 				setPhase(t, controller, 1, assignment.Dead)
 				testutil.Must(t, controller.Seal(1))
@@ -317,7 +317,7 @@ func TestCheckDoesNotAllocate(t *testing.T) {
 type noDirect struct{ vfs.FS }
 
 func (f noDirect) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
-	if flag&vfs.Direct != 0 && filepath.Base(name) == FenceName {
+	if flag&vfs.Direct != 0 && filepath.Base(name) == layout.FenceName {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.EINVAL}
 	}
 	return f.FS.OpenFile(name, flag)
@@ -330,7 +330,7 @@ type fenceFlags struct {
 }
 
 func (f fenceFlags) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
-	if flag&vfs.ReadOnly != 0 && filepath.Base(name) == FenceName {
+	if flag&vfs.ReadOnly != 0 && filepath.Base(name) == layout.FenceName {
 		*f.flag = flag
 	}
 	return f.FS.OpenFile(name, flag)
@@ -377,7 +377,7 @@ func TestCleanUp(t *testing.T) {
 		}
 		return name
 	}
-	home, incoming := dead.Dirs[0], filepath.Join(dead.Dirs[0], IncomingName)
+	home, incoming := dead.Dirs[0], filepath.Join(dead.Dirs[0], layout.IncomingName)
 	partition(home, "orders-0", orders)
 	partition(home, "orders-1", orders)
 	partition(dead.Dirs[1], "deleted-0", deleted)
@@ -407,7 +407,7 @@ func TestCleanUp(t *testing.T) {
 	}
 	testutil.Must(t, p.CleanUp(t.Context()))
 	got := [][]string{list(t, home), list(t, incoming), list(t, dead.Dirs[1])}
-	want := [][]string{{FenceName, IncomingName, "kaas-commit-0.journal", "notes.txt", "orders-0", stray}, {moved}, {IncomingName}}
+	want := [][]string{{layout.FenceName, layout.IncomingName, "kaas-commit-0.journal", "notes.txt", "orders-0", stray}, {moved}, {layout.IncomingName}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("left %v, want %v", got, want)
 	}

@@ -8,6 +8,7 @@ import (
 	"kaas/cluster/assignment"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
+	"kaas/logstore/layout"
 	"kaas/meta"
 )
 
@@ -32,12 +33,12 @@ func (p *Pool) WriteSizes(id assignment.IncarnationID, sizes Sizes) error {
 		return err
 	}
 	dir := p.Home().dir(id)
-	return vfs.WriteFileAtomic(p.Home().files.FS, filepath.Join(dir, SizesName), dir, content)
+	return vfs.WriteFileAtomic(p.Home().files.FS, filepath.Join(dir, layout.SizesName), dir, content)
 }
 
 // ReadSizes returns the last report of an incarnation, or nil if it has written none.
 func (p *Pool) ReadSizes(id assignment.IncarnationID) (Sizes, error) {
-	name := filepath.Join(p.Home().dir(id), SizesName)
+	name := filepath.Join(p.Home().dir(id), layout.SizesName)
 	content, err := p.Home().files.ReadFile(name, limits.AssignmentEntryBytes)
 	// Earlier releases do not sync it, so a power failure may have left it empty.
 	if vfs.IsAbsent(err) || err == nil && len(content) == 0 {

@@ -14,7 +14,7 @@ import (
 func TestSizesAreSyncedBeforeOthersCanReadThem(t *testing.T) {
 	var got []vfs.OpKind
 	fsys := &vfs.Faulty{FS: vfs.OS, Before: func(op vfs.Op) error {
-		if filepath.Base(op.Name) == SizesName+layout.TemporarySuffix {
+		if filepath.Base(op.Name) == layout.SizesName+layout.TemporarySuffix {
 			got = append(got, op.Kind)
 		}
 		return nil

@@ -88,12 +88,12 @@ func (m *migration) toStandalone(ctx context.Context, mounts []mount, nodeID int
 
 func movesOut(e vfs.Entry) bool {
 	switch strings.TrimSuffix(e.Name, layout.TemporarySuffix) {
-	case checkpoint.MetaName, layout.LockName, vfs.MarkName, layout.KnownDirsName, FenceName, IncomingName, SizesName:
+	case checkpoint.MetaName, layout.LockName, vfs.MarkName, layout.KnownDirsName, layout.FenceName, layout.IncomingName, layout.SizesName:
 		return false
 	case layout.ResourcesName, layout.TrashName: // the volume has the ones that count
 		return false
 	}
-	return !strings.HasPrefix(e.Name, FenceName+".") || e.Dir
+	return !strings.HasPrefix(e.Name, layout.FenceName+".") || e.Dir
 }
 
 // writeKnownDirs writes the list of a standalone broker's log directories.
@@ -191,7 +191,7 @@ func (p *Pool) soleHolder(state *assignment.State, ended map[int32]bool) (sole a
 				return 0, fmt.Errorf("%s is on the volume %s, which is not in log.dirs", name, partition.Volume)
 			}
 			sole = holder.ID
-			waiting, err := v.files.Exists(filepath.Join(v.dir(sole), IncomingName, layout.IncomingDir(topic.ID, int32(index), partition.Epoch)))
+			waiting, err := v.files.Exists(filepath.Join(v.dir(sole), layout.IncomingName, layout.IncomingDir(topic.ID, int32(index), partition.Epoch)))
 			if err != nil {
 				return 0, fmt.Errorf("its directories cannot be read: %w", err)
 			}

@@ -186,7 +186,7 @@ func (p *Pool) checkLogIsNewest(ctx context.Context) error {
 
 func makeDirs(volumes []Volume, id assignment.IncarnationID) error {
 	for _, v := range volumes {
-		for _, dir := range []string{v.join(incarnationsName), v.dir(id), filepath.Join(v.dir(id), IncomingName)} {
+		for _, dir := range []string{v.join(incarnationsName), v.dir(id), filepath.Join(v.dir(id), layout.IncomingName)} {
 			if err := v.files.MakeDir(dir); err != nil {
 				return err
 			}
@@ -196,7 +196,7 @@ func makeDirs(volumes []Volume, id assignment.IncarnationID) error {
 }
 
 func createFence(home Volume, id assignment.IncarnationID) error {
-	return home.files.PutIfAbsent(filepath.Join(home.dir(id), FenceName), fenceBlock(id, fenceLive), 0o660)
+	return home.files.PutIfAbsent(filepath.Join(home.dir(id), layout.FenceName), fenceBlock(id, fenceLive), 0o660)
 }
 
 // readCache returns the files of the resource cache of the node's predecessor, or else of the newest

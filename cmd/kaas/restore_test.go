@@ -16,7 +16,7 @@ import (
 	"kaas/archive/bucket"
 	"kaas/cmd/kaas/doctor"
 	"kaas/codec/batch"
-	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -119,7 +119,7 @@ func restoreDamaged(t *testing.T, mirrored bool) {
 
 func TestBackupGoesOnAfterARestore(t *testing.T) {
 	for _, damaged := range []int{-1, 0, 1, 2} {
-		ctx, store := t.Context(), new(objstore.Memory)
+		ctx, store := t.Context(), new(membucket.Store)
 		_, err := backup.Take(ctx, backup.Options{Bucket: store, LogDirs: []string{segmentsOfThree(t)}})
 		testutil.Must(t, err)
 		cut, err := bucket.Load(ctx, store, time.Time{})

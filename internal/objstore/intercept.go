@@ -6,6 +6,17 @@ import (
 	"io"
 )
 
+// Op is a kind of request.
+type Op string
+
+// The requests of a Store.
+const (
+	OpPut    Op = "put"
+	OpGet    Op = "get"
+	OpList   Op = "list"
+	OpDelete Op = "delete"
+)
+
 // Interceptor runs around each call of a Store. It can count, delay or fail the call, or run it and lose
 // the result. The key is the prefix of a List, and the first key of a Delete.
 type Interceptor func(ctx context.Context, op Op, key string, call func() error) error

@@ -103,7 +103,7 @@ func creation(object meta.Object) *fileWrite {
 	if !meta.IsResourceName(key.Name) || meta.NewObject(key.Kind) == nil {
 		return failedWrite(key, fmt.Errorf("%s: metadata.name must be an RFC 1123 subdomain: %w", key, meta.ErrInvalid))
 	}
-	text, err := encodeManifest(object)
+	text, err := EncodeDocument(object)
 	if err != nil {
 		return failedWrite(key, fmt.Errorf("%s: %w", key, err))
 	}
@@ -129,7 +129,7 @@ func (s *Store) prepareCreation(w *fileWrite) (*fileChange, meta.Object, error) 
 		bare := topic.Copy()
 		bare.Status = meta.KafkaTopicStatus{}
 		var err error
-		if text, err = encodeManifest(bare); err != nil {
+		if text, err = EncodeDocument(bare); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", w.key, err)
 		}
 		object = bare

@@ -61,7 +61,7 @@ func TestUnknownFieldsAreNamed(t *testing.T) {
 			continue
 		}
 		// The mark must survive a file that the store writes anew.
-		text, err := encodeManifest(object)
+		text, err := EncodeDocument(object)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -294,7 +294,7 @@ func (s *Store) putBackInternal(key resourceKey, object meta.Object) {
 	path, err := s.newPath(key)
 	var text string
 	if err == nil {
-		text, err = encodeManifest(object)
+		text, err = EncodeDocument(object)
 	}
 	if err == nil {
 		err = s.storeFile(path, text)

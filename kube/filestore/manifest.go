@@ -266,8 +266,8 @@ type manifest struct {
 	Status     json.RawMessage `json:"status,omitempty"`
 }
 
-// encodeManifest is the text of a new file.
-func encodeManifest(object meta.Object) (string, error) {
+// EncodeDocument returns a resource as the store writes it to a new file.
+func EncodeDocument(object meta.Object) (string, error) {
 	out := manifest{APIVersion: meta.APIVersion, Kind: object.ResourceKind(), Metadata: *object.Meta()}
 	if user, ok := object.(*meta.KafkaUser); ok && meta.IsStrimziAPIVersion(user.APIVersion) {
 		out.APIVersion = user.APIVersion // its ACLs on the cluster are read by Strimzi's rules
@@ -463,6 +463,3 @@ type parsedDocument struct {
 	sum    uint64 // of the segment's text; 0: only the journal knows the document
 	at     int    // the position of the segment in its file
 }
-
-// EncodeDocument returns a resource as the store would write it to a new file.
-func EncodeDocument(object meta.Object) (string, error) { return encodeManifest(object) }

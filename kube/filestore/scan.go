@@ -294,7 +294,7 @@ func (s *Store) putBack() {
 		path, err := s.newPath(key)
 		var text string
 		if err == nil {
-			text, err = encodeManifest(s.current(key))
+			text, err = EncodeDocument(s.current(key))
 		}
 		if err == nil {
 			err = s.storeFile(path, text)

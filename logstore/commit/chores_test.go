@@ -48,7 +48,7 @@ func TestChoresAreSpreadButEndInTime(t *testing.T) {
 			calls := make([]int, batches*choreBatch)
 			v.Chores(len(calls), c.within, func(i int) {
 				calls[i]++
-				<-time.After(took)
+				time.Sleep(took)
 			})
 			if slices.Min(calls) != 1 || slices.Max(calls) != 1 || v.Clock() != c.want {
 				t.Errorf("%s: took %v, want %v; calls: %v", name, v.Clock(), c.want, calls)
@@ -66,7 +66,7 @@ func TestChoresSyncInStep(t *testing.T) {
 			v := busyPipeline(0)
 			v.Chores(4, 0, func(i int) {
 				if i == 0 { // it ends late, without a sync
-					<-time.After(last)
+					time.Sleep(last)
 					return
 				}
 				v.cohort.wait()
@@ -91,7 +91,7 @@ func TestReadsTakeTurnsButOutliveAStuckOne(t *testing.T) {
 				readers.Go(func() {
 					err := v.Read(v.ReadBytes(), func() error {
 						lastBegan.Store(int64(v.Clock()))
-						<-time.After(took)
+						time.Sleep(took)
 						return nil
 					})
 					if err != nil {

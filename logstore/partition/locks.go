@@ -38,7 +38,7 @@ func (l *Log) lockUnlessBlocked() bool {
 		if l.lockNoWait() {
 			return true
 		}
-		<-time.After(lockPause)
+		time.Sleep(lockPause)
 	}
 	return false
 }

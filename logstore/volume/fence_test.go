@@ -84,7 +84,7 @@ func TestWatchReadsOnlyWhenIdle(t *testing.T) {
 		stop := make(chan struct{})
 		defer close(stop)
 		go g.Watch(time.Second, stop)
-		<-time.After(6500 * time.Millisecond)
+		time.Sleep(6500 * time.Millisecond)
 		if n := reads.Load(); n != 3 {
 			t.Errorf("%d reads in six idle intervals", n)
 		}
@@ -92,7 +92,7 @@ func TestWatchReadsOnlyWhenIdle(t *testing.T) {
 			if err := g.Confirm(); err != nil {
 				t.Fatal(err)
 			}
-			<-time.After(300 * time.Millisecond)
+			time.Sleep(300 * time.Millisecond)
 		}
 		if n := reads.Load() - 3; n != 10 {
 			t.Errorf("%d reads for 10 commits", n)

@@ -17,6 +17,7 @@ import (
 	"kaas/cluster/lease"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
+	"kaas/kube"
 	"kaas/kube/apistore"
 	"kaas/kube/client"
 	"kaas/kube/prefixes"
@@ -162,7 +163,7 @@ func (o *Operator) reconcile(ctx context.Context, client *client.Client, topicRe
 		leases:  client.Dynamic.Resource(lease.Resource).Namespace(client.Namespace),
 		cluster: o.config.KubernetesCluster(), logger: o.logger,
 	}
-	reconcilers := server.NewReconcilers(store, o.config, o.logger, server.ReconcilerHooks{
+	reconcilers := server.NewReconcilers(store, o.config, o.logger, kube.ReconcilerHooks{
 		BrokerShareBytes: func() int64 { return memory.shareBytes(ctx) },
 	})
 	reconcilers.AllBrokers = true

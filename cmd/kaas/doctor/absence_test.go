@@ -11,6 +11,7 @@ import (
 	"kaas/archive/backup"
 	"kaas/archive/bucket"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
@@ -36,7 +37,7 @@ func TestRepairLeavesTheBucketsCopy(t *testing.T) {
 	count, want := len(files(t, original, "t-0/*.log")), wholeLog(t, original)
 	for _, name := range []string{"a bit", "cut", "no files"} {
 		for _, i := range []int{0, count - 2, count - 1} {
-			dir, store := copyOf(t, original), new(objstore.Memory)
+			dir, store := copyOf(t, original), new(membucket.Store)
 			o := backup.Options{Bucket: store, LogDirs: []string{dir}}
 			_, err := backup.Take(t.Context(), o)
 			testutil.Must(t, err)

@@ -16,6 +16,7 @@ import (
 	"kaas/archive/bucket"
 	"kaas/codec/batch"
 	"kaas/internal/objstore"
+	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore"
@@ -39,7 +40,7 @@ type tiered struct {
 }
 
 func newTiered(t *testing.T) *tiered {
-	x := &tiered{t: t, dir: stoppedDir(t), store: new(objstore.Memory)}
+	x := &tiered{t: t, dir: stoppedDir(t), store: new(membucket.Store)}
 	s, p := openStore(t, x.dir, -1)
 	for range 3 {
 		b := batch.Builder{}

@@ -1,4 +1,5 @@
-package objstore
+// Package membucket has a bucket in memory, for tests.
+package membucket
 
 import (
 	"bytes"
@@ -11,21 +12,12 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"kaas/internal/objstore"
 )
 
-// Op is a kind of request.
-type Op string
-
-// The requests of a Store.
-const (
-	OpPut    Op = "put"
-	OpGet    Op = "get"
-	OpList   Op = "list"
-	OpDelete Op = "delete"
-)
-
-// Memory is a Store for tests. Its zero value is empty.
-type Memory struct {
+// Store is an objstore.Store. Its zero value is empty.
+type Store struct {
 	// Clock gives the objects their times; nil means time.Now. Set it before the first call.
 	Clock func() time.Time
 
@@ -40,16 +32,16 @@ type memoryObject struct {
 }
 
 // Clone returns a store with the objects that m has now.
-func (m *Memory) Clone() *Memory {
+func (m *Store) Clone() *Store {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return &Memory{Clock: m.Clock, objects: maps.Clone(m.objects)}
+	return &Store{Clock: m.Clock, objects: maps.Clone(m.objects)}
 }
 
-func (m *Memory) String() string { return "s3://memory" }
+func (m *Store) String() string { return "s3://memory" }
 
-// Put implements Store.
-func (m *Memory) Put(ctx context.Context, key string, body io.ReaderAt, sizeBytes int64) error {
+// Put implements objstore.Store.
+func (m *Store) Put(ctx context.Context, key string, body io.ReaderAt, sizeBytes int64) error {
 	o := memoryObject{make([]byte, sizeBytes), time.Now()}
 	if _, err := io.ReadFull(io.NewSectionReader(body, 0, sizeBytes), o.content); err != nil || ctx.Err() != nil {
 		return cmp.Or(err, context.Cause(ctx))
@@ -66,40 +58,40 @@ func (m *Memory) Put(ctx context.Context, key string, body io.ReaderAt, sizeByte
 	return nil
 }
 
-// Get implements Store.
-func (m *Memory) Get(ctx context.Context, key string, at, sizeBytes int64) (io.ReadCloser, error) {
+// Get implements objstore.Store.
+func (m *Store) Get(ctx context.Context, key string, at, sizeBytes int64) (io.ReadCloser, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	o, found := m.objects[key]
-	if sizeBytes == Whole {
+	if sizeBytes == objstore.Whole {
 		sizeBytes = max(int64(len(o.content))-at, 0)
 	}
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case !found:
-		return nil, fmt.Errorf("%s/%s: %w", m, key, ErrNotFound)
+		return nil, fmt.Errorf("%s/%s: %w", m, key, objstore.ErrNotFound)
 	case at+sizeBytes > int64(len(o.content)):
-		return nil, fmt.Errorf("%s/%s: %w", m, key, ErrShort)
+		return nil, fmt.Errorf("%s/%s: %w", m, key, objstore.ErrShort)
 	}
 	return io.NopCloser(bytes.NewReader(o.content[at : at+sizeBytes])), nil
 }
 
-// List implements Store.
-func (m *Memory) List(ctx context.Context, prefix, after string) (found []Object, err error) {
+// List implements objstore.Store.
+func (m *Store) List(ctx context.Context, prefix, after string) (found []objstore.Object, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for key, o := range m.objects {
 		if strings.HasPrefix(key, prefix) && key > after {
-			found = append(found, Object{key, int64(len(o.content)), o.modified})
+			found = append(found, objstore.Object{Key: key, SizeBytes: int64(len(o.content)), Modified: o.modified})
 		}
 	}
-	slices.SortFunc(found, func(a, b Object) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(found, func(a, b objstore.Object) int { return cmp.Compare(a.Key, b.Key) })
 	return found, context.Cause(ctx)
 }
 
-// Delete implements Store.
-func (m *Memory) Delete(ctx context.Context, keys []string) error {
+// Delete implements objstore.Store.
+func (m *Store) Delete(ctx context.Context, keys []string) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
