@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kaas/internal/contain"
+	"kaas/internal/parallel"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
@@ -53,14 +54,14 @@ func (l Lead) validate() error {
 
 // transfers is what lets concurrent moves share their syncs.
 type transfers struct {
-	dirSyncs    keyedBatcher[string, struct{}]        // by directory
-	checkpoints keyedBatcher[*logDir, struct{}]       // rewrites of the checkpoint files
-	forgets     keyedBatcher[*logDir, *commit.Member] // journal blocks
-	incoming    keyedMutex[string]                    // one call at a time for a path in an incoming directory
+	dirSyncs    parallel.Batcher[string, struct{}]        // by directory
+	checkpoints parallel.Batcher[*logDir, struct{}]       // rewrites of the checkpoint files
+	forgets     parallel.Batcher[*logDir, *commit.Member] // journal blocks
+	incoming    keyedMutex[string]                        // one call at a time for a path in an incoming directory
 }
 
 func (s *Store) syncDirTogether(dir string) error {
-	return s.transfers.dirSyncs.do(dir, struct{}{}, func([]struct{}) error { return s.fs.SyncDir(dir) })
+	return s.transfers.dirSyncs.Share(dir, func() error { return s.fs.SyncDir(dir) })
 }
 
 // logDirFor checks a request and finds its log directory.
@@ -169,7 +170,7 @@ func (s *Store) dropStaleCheckpoints(d *logDir, key checkpoint.Key) error {
 	if !stale {
 		return nil
 	}
-	return s.transfers.checkpoints.do(d, struct{}{}, func([]struct{}) error { return s.writeCheckpoints(d, nil) })
+	return s.transfers.checkpoints.Share(d, func() error { return s.writeCheckpoints(d, nil) })
 }
 
 // PruneIncoming removes those directories from the incoming directories for which obsolete returns true,

@@ -97,7 +97,7 @@ func (p *Partition) prepareRelease() error {
 func (p *Partition) leaveJournal() error {
 	d := p.logDir()
 	for deadline := time.Now().Add(releaseJournalWait); ; <-time.After(releaseJournalPause) {
-		err := p.store.transfers.forgets.do(d, p.Commits(), func(members []*commit.Member) error {
+		err := p.store.transfers.forgets.Do(d, p.Commits(), func(members []*commit.Member) error {
 			return d.Commits.Forget(commit.AllSegments, members...)
 		})
 		if !errors.Is(err, commit.ErrBusy) || time.Now().After(deadline) {

@@ -403,9 +403,7 @@ func TestReleasesShareJournalBlocks(t *testing.T) {
 	var wg sync.WaitGroup
 	wg.Go(func() { eachPartition(t, count, 1, func(l Lead) error { return a.s.Release(l, b.dir()) }) })
 	testutil.Eventually(t, func() error {
-		forgets.mu.Lock()
-		defer forgets.mu.Unlock()
-		if r := forgets.last[a.s.dirs[0]]; r == nil || len(r.items) < count/2+1 {
+		if forgets.NewestItems(a.s.dirs[0]) < count/2+1 {
 			return errors.New("the releases do not wait together")
 		}
 		return nil

@@ -53,8 +53,8 @@
 //     what the volume takes in a few times its latency, and one is in the queue at a time.
 //  6. When a half is full, the rounds go on with the other. The rest of the full half's bytes are
 //     written out slice by slice, and only then are its logs synced (writeback.go). If that falls
-//     behind, it takes more of the volume, and the active half is extended (journal_halves.go). If no
-//     space is left even so, commits take step 4.
+//     behind, it takes more of the volume, and the active half is extended (journal_halves.go).
+//     If no space is left even so, commits take step 4.
 //  7. The free half grows until a turn is rare for the number of logs.
 //
 // Reads of a backlog are cut into slices too, and take turns with the write-back (read_queue.go).

@@ -9,6 +9,6 @@
 //   - [FenceGuard] stops all writes once another broker has taken over on a shared volume.
 //   - [Absences] tell a backup whether records were deleted or lost.
 //
-// The fields of a Dir are immutable once [OpenAll] has returned. sharedSync.turn is held during a sync
-// of the directory, and is taken before sharedSync.mu. No lock is taken under Known.mu or Strays.mu.
+// The fields of a Dir are immutable once [OpenAll] has returned. No lock is taken under Known.mu or
+// Strays.mu.
 package volume

@@ -13,6 +13,7 @@ import (
 
 	"kaas/internal/crc32c"
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -37,7 +38,7 @@ type inventory struct {
 	// +checklocks:mu
 	entries map[checkpoint.Key]Listed // what the file says
 
-	syncs sharedSync
+	syncs parallel.Batcher[string, struct{}]
 	// trusted says that this process has read back the file, and no sync has failed since.
 	trusted atomic.Bool
 }
@@ -135,7 +136,7 @@ func (d *Dir) Delist(key checkpoint.Key) error { return d.Enlist(key, Listed{End
 // SyncInventory makes the appended lines durable. Calls at the same time share one sync. After an
 // error it may fail until WriteInventory has replaced the file.
 func (d *Dir) SyncInventory() error {
-	return d.inventory.syncs.sync(func() error {
+	return d.inventory.syncs.Share(d.Path, func() error {
 		err := d.syncInventory(d.inventory.trusted.Load())
 		d.inventory.trusted.Store(err == nil)
 		return err

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"kaas/internal/parallel"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
@@ -27,7 +28,7 @@ type Dir struct {
 	logger    *slog.Logger
 	lock      vfs.Lock // nil: let go of
 	held      vfs.Lock // the same, and never cleared: RenewLock may run during Unlock
-	names     sharedSync
+	names     parallel.Batcher[string, struct{}]
 	inventory *inventory
 }
 
@@ -137,7 +138,7 @@ func (d *Dir) RenewLock() {
 
 // Sync makes the names in the directory durable. Calls at the same time share one.
 func (d *Dir) Sync() error {
-	return d.names.sync(func() error { return d.fs.SyncDir(d.Path) })
+	return d.names.Share(d.Path, func() error { return d.fs.SyncDir(d.Path) })
 }
 
 // EndNumbers are those of a line of kaas-log-end-checkpoint: end, active base, active size, 1 when producers are known, then length

@@ -1,4 +1,4 @@
-package volume
+package parallel
 
 import (
 	"errors"
@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-func TestSharedSync(t *testing.T) {
+func TestWaitersShareTheNextRun(t *testing.T) {
 	t.Parallel()
-	var s sharedSync
+	var s Batcher[string, struct{}]
 	failed := errors.New("the disk")
 	begun, proceed := make(chan struct{}), make(chan struct{})
 	var syncs atomic.Int32
 	var group sync.WaitGroup
 	group.Go(func() {
-		if err := s.sync(func() error { syncs.Add(1); close(begun); <-proceed; return nil }); err != nil {
+		if err := s.Share("dir", func() error { syncs.Add(1); close(begun); <-proceed; return nil }); err != nil {
 			t.Error(err)
 		}
 	})
@@ -27,7 +27,7 @@ func TestSharedSync(t *testing.T) {
 	for range waiters {
 		group.Go(func() {
 			joined.Done()
-			if err := s.sync(func() error { syncs.Add(1); return failed }); !errors.Is(err, failed) {
+			if err := s.Share("dir", func() error { syncs.Add(1); return failed }); !errors.Is(err, failed) {
 				t.Error(err)
 			}
 		})
@@ -44,16 +44,16 @@ func TestSharedSync(t *testing.T) {
 }
 
 // What was done before a call is covered by the sync that it waits for.
-func TestSharedSyncCovers(t *testing.T) {
+func TestSharedRunCoversEarlierWork(t *testing.T) {
 	t.Parallel()
-	var s sharedSync
+	var s Batcher[string, struct{}]
 	var written, durable atomic.Int64
 	var group sync.WaitGroup
 	for range 8 {
 		group.Go(func() {
 			for range 500 {
 				mine := written.Add(1)
-				err := s.sync(func() error {
+				err := s.Share("dir", func() error {
 					durable.Store(written.Load())
 					return nil
 				})
