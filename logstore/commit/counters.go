@@ -12,7 +12,7 @@ import (
 type Counters struct {
 	RoundTasks   atomic.Int64                  // committed by rounds of groups
 	JournalBytes atomic.Int64                  // of the blocks that rounds wrote, padding included
-	JournalTurns atomic.Int64                  // halves of journals that were full, and whose logs were then written back
+	JournalTurns atomic.Int64                  // switches to the other half of a journal
 	FenceReads   atomic.Int64                  // checks of the fence of a store on a shared volume
 	RoundSeconds atomic.Pointer[obs.Histogram] // of rounds that committed something; may be nil
 	TaskSeconds  atomic.Pointer[obs.Histogram] // of tasks that were committed alone

@@ -17,7 +17,7 @@ const (
 	writeBackTime = 10 * time.Second
 )
 
-// unsyncedLog says that a log is durable up to a point only thanks to the journal.
+// unsyncedLog is a log that is durable up to a point only thanks to the journal.
 type unsyncedLog struct {
 	log Log
 	end Point
@@ -83,7 +83,7 @@ func (w *backgroundWriter) stepOfHalf(done, filled float64) backgroundStep {
 	return halfStep(done, filled)
 }
 
-// writeOutStep spends a step on the first unsynced, and returns how many need no further step.
+// writeOutStep spends a step on the first logs, and returns how many need no further step.
 func (w *backgroundWriter) writeOutStep(step backgroundStep, unsynced []unsyncedLog) (done int) {
 	v := w.pipeline
 	sliceBytes := v.meter.estimate().SliceBytes()
@@ -117,8 +117,9 @@ func (w *backgroundWriter) writeBackWhole(log Log) {
 	log.Announce(result)
 }
 
-// runEach is a step that works on up to count unsynced in parallel. It returns their number.
-func (w *backgroundWriter) runEach(step backgroundStep, unsynced []unsyncedLog, count int, work func(unsyncedLog)) int {
+// runEach is a step that works on up to count logs in parallel. It returns their number.
+func (w *backgroundWriter) runEach(step backgroundStep, unsynced []unsyncedLog, count int,
+	work func(unsyncedLog)) int {
 	count = min(count, len(unsynced))
 	w.runStep(step, func() {
 		if count == 1 {

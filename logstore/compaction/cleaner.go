@@ -84,7 +84,8 @@ func (r *cleaner) buildMap(ctx context.Context, dirty []*segment.Segment,
 	r.end = r.keys.latest + 1
 	r.txns = newTransactions(r.reader)
 	if r.end <= from {
-		return 0, fmt.Errorf("%w: the map of %d keys took no record; raise log.cleaner.dedupe.buffer.size", errTooLarge, r.keys.limit)
+		return 0, fmt.Errorf("%w: the map of %d keys took no record; raise log.cleaner.dedupe.buffer.size",
+			errTooLarge, r.keys.limit)
 	}
 	return r.end, nil
 }
@@ -152,7 +153,8 @@ func (r *cleaner) nextBatch(ctx context.Context, sc *logfile.Scanner) (v batch.V
 }
 
 // mapSegment matches Kafka's Cleaner.buildOffsetMapForSegment.
-func (r *cleaner) mapSegment(ctx context.Context, sc *logfile.Scanner, from int64, txns *transactions) (full bool, at int64, err error) {
+func (r *cleaner) mapSegment(ctx context.Context, sc *logfile.Scanner, from int64,
+	txns *transactions) (full bool, at int64, err error) {
 	for {
 		v, at, err := r.nextBatch(ctx, sc)
 		if v == nil {

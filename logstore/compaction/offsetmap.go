@@ -23,10 +23,11 @@ type slot struct {
 // newOffsetMap takes keys up to loadFactor of the slots.
 func newOffsetMap(slots int, loadFactor float64) *offsetMap {
 	slots = max(slots, 2)
-	return &offsetMap{slots: make([]slot, slots), limit: min(max(int(float64(slots)*loadFactor), 1), slots-1), latest: -1}
+	limit := min(max(int(float64(slots)*loadFactor), 1), slots-1)
+	return &offsetMap{slots: make([]slot, slots), limit: limit, latest: -1}
 }
 
-// find returns the slot of the key, or the free one where it belongs. There always is a free one: limit < len(slots).
+// find returns the slot of a key, or the free one where it belongs. The limit keeps one slot free.
 func (m *offsetMap) find(high, low uint64) *slot {
 	at, _ := bits.Mul64(high, uint64(len(m.slots)))
 	for {

@@ -146,14 +146,16 @@ func (r *cleaner) keepUndecodable(v batch.View, err error) (same bool, _ error) 
 	if !undecodable(err) {
 		return false, err
 	}
-	// Consumers can read a batch that is only too large. Without a later tombstone, a deleted value in it would be valid again.
+	// Consumers can read a batch that is only too large. Without a later tombstone, a deleted value
+	// in it would be valid again.
 	r.keepsTombstones = r.keepsTombstones || tooLarge(err)
 	r.out = append(r.out, v...)
 	return true, nil
 }
 
 func undecodable(err error) bool {
-	return errors.Is(err, batch.ErrCorrupt) || errors.Is(err, batch.ErrShort) || errors.Is(err, batch.ErrCompression) || tooLarge(err)
+	return errors.Is(err, batch.ErrCorrupt) || errors.Is(err, batch.ErrShort) ||
+		errors.Is(err, batch.ErrCompression) || tooLarge(err)
 }
 
 func tooLarge(err error) bool {
