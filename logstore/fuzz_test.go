@@ -135,7 +135,7 @@ func readAll(t *testing.T, p *Partition, checked bool) {
 				t.Fatalf("at %d: %v", next, err)
 			}
 			next, rest = v.LastOffset()+1, after
-			_, lastIsWhole = v.CountPlain()
+			lastIsWhole = recordsFit(v)
 		}
 		s.Release()
 	}
@@ -149,4 +149,18 @@ func isReportedAsDamaged(t *testing.T, p *Partition, s *Slice, at int) bool {
 		t.Fatal(err)
 	}
 	return intact <= at
+}
+
+// recordsFit reports whether the lengths of the uncompressed records lead to the end of the batch,
+// and leave each record room for its fields.
+func recordsFit(v batch.View) bool {
+	const minRecordFields = 6
+	for rest := v[batch.HeaderBytes:]; len(rest) > 0; {
+		length, n := binary.Varint(rest)
+		if n <= 0 || length < minRecordFields || length > int64(len(rest)-n) {
+			return false
+		}
+		rest = rest[n+int(length):]
+	}
+	return true
 }

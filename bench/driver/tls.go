@@ -50,19 +50,3 @@ type TLSListener struct {
 func (l *TLSListener) dial() (net.Conn, error) {
 	return tls.DialWithDialer(&net.Dialer{Timeout: Patience}, "tcp", l.Address, l.Client)
 }
-
-func (l *TLSListener) greet() error {
-	conn, err := l.dial()
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(Patience)); err != nil {
-		return err
-	}
-	if _, err := conn.Write(greeting); err != nil {
-		return err
-	}
-	_, err = ReadAnswer(conn, make([]byte, 4096))
-	return err
-}

@@ -189,20 +189,6 @@ func Metric(httpAddress, name string) (int64, error) {
 // FreeAddress is an address that a child can listen on later. Its host is nobody else's.
 func FreeAddress() (string, error) { return loopback.FreeAddress(loopback.RandomHost()) }
 
-// Written is how many bytes the child has made dirty or sent to disks.
-func (p *Process) Written() (int64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.Command.Process.Pid))
-	if err != nil {
-		return 0, err
-	}
-	for line := range strings.Lines(string(text)) {
-		if value, ok := strings.CutPrefix(line, "write_bytes: "); ok {
-			return strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-		}
-	}
-	return 0, errors.New("/proc/PID/io has no write_bytes")
-}
-
 // Kill ends the child as a crash does.
 func (p *Process) Kill() {
 	_ = p.Command.Process.Kill() // it may be gone already

@@ -3,7 +3,6 @@ package batch
 import (
 	"encoding/binary"
 	"fmt"
-	"math/bits"
 	"slices"
 	"sync"
 )
@@ -101,36 +100,6 @@ func (i *Iterator) gather() {
 	out := sliceWriter{binary.AppendVarint(slices.Grow(i.plain[:0], binary.MaxVarintLen32+s.SizeBytes), int64(s.SizeBytes))}
 	s.pass(s.SizeBytes, &out)
 	i.plain, i.rest, i.err = out.b, out.b, s.err
-}
-
-// CountPlain counts the records of a batch that is not compressed by their lengths alone. whole: the last one ends where the
-// batch does, and each has room for its fields.
-func (v View) CountPlain() (records int32, whole bool) {
-	b := v[HeaderBytes:]
-	for at := 0; at < len(b); records++ {
-		// Zigzag: even, twice the length. Rotated, an odd one is larger than anything that is left.
-		length := uint64(b[at])
-		at++
-		if length >= 0x80 {
-			// Two bytes are most records, and a call for each would be most of the cost.
-			if at < len(b) && b[at] < 0x80 {
-				length = length&0x7f | uint64(b[at])<<7
-				at++
-			} else {
-				var n int
-				if length, n = binary.Uvarint(b[at-1:]); n <= 0 {
-					return records, false
-				}
-				at += n - 1
-			}
-		}
-		length = bits.RotateLeft64(length, -1)
-		if length < minRecordFields || length > uint64(len(b)-at) {
-			return records, false
-		}
-		at += int(length)
-	}
-	return records, true
 }
 
 // minRecordFields is the least that follows the length of a record: attributes and five numbers of one byte.

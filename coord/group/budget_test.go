@@ -402,3 +402,6 @@ func TestShareCoordinatorWithoutMemoryIsExplained(t *testing.T) {
 		t.Errorf("the client is told: %s", *partition.ErrorMessage)
 	}
 }
+
+// Groups is the number of groups in memory.
+func (m *Machine) Groups() int { return len(m.groups) }

@@ -168,6 +168,3 @@ func (m *Machine) drop(g *group) {
 // sortedIDs gives an order to walks over all groups, so that equal histories
 // make equal logs.
 func (m *Machine) sortedIDs() []string { return slices.Sorted(maps.Keys(m.groups)) }
-
-// Groups is the number of groups in memory.
-func (m *Machine) Groups() int { return len(m.groups) }

@@ -139,9 +139,6 @@ func (p *Partition) Trim() {
 	}
 }
 
-// StartOffset is the first record that is not known to be finished.
-func (p *Partition) StartOffset() int64 { return p.start }
-
 // InFlight is the number of offsets that count against Config.MaxRecordLocks: those from the first
 // unfinished record to the last one delivered. A record counts as finished while its acknowledgement is
 // being written, so that other consumers need not wait for that commit.

@@ -425,3 +425,6 @@ func TestStoreErrors(t *testing.T) {
 		}
 	}
 }
+
+// StartOffset is the first record that is not known to be finished.
+func (p *Partition) StartOffset() int64 { return p.start }

@@ -158,9 +158,6 @@ func (x *transaction) next(state State, wallMs int64) metadata {
 
 func (m *Machine) sortedIDs() []string { return slices.Sorted(maps.Keys(m.transactions)) }
 
-// Transactions is the number of transactional ids in memory.
-func (m *Machine) Transactions() int { return len(m.transactions) }
-
 // ErrorCode is what a client is told when coord could not handle its request.
 func ErrorCode(err error) int16 {
 	switch {

@@ -174,3 +174,6 @@ func TestLoadAfterAForwardStepOnlyAbortsEarly(t *testing.T) {
 		}
 	}
 }
+
+// Transactions is the number of transactional ids in memory.
+func (m *Machine) Transactions() int { return len(m.transactions) }

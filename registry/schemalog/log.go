@@ -166,9 +166,6 @@ func (l *Log) PartitionRemoved() {
 // Image implements registry.Log. It is empty until Loaded.
 func (l *Log) Image() *state.Image { return l.current.Load().image }
 
-// Loaded reports whether Image has ever had the whole topic.
-func (l *Log) Loaded() bool { return l.current.Load().loaded }
-
 // Leads reports whether this broker decides the changes.
 func (l *Log) Leads() bool {
 	p := l.local.Load()

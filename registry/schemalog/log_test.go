@@ -316,3 +316,6 @@ func FuzzMessages(f *testing.F) {
 		}
 	})
 }
+
+// Loaded reports whether Image has ever had the whole topic.
+func (l *Log) Loaded() bool { return l.current.Load().loaded }
