@@ -108,10 +108,9 @@ func (g *goroutineShare) identify(stack []string) {
 			g.name = function[strings.LastIndexByte(function, '/')+1:]
 		}
 		switch {
-		case strings.HasPrefix(function, "kaas/logstore/commit"),
-			strings.HasPrefix(function, "kaas/logstore/commit"):
+		case strings.HasPrefix(function, "kaas/logstore/commit"):
 			g.stage = commitStage
-		case strings.HasPrefix(function, "kaas/logstore/segment"):
+		case strings.HasPrefix(function, "kaas/logstore/segment.(*Tail"):
 			g.stage = tailsStage
 		}
 	}

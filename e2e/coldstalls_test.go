@@ -140,7 +140,7 @@ func whoWaits(stack string) string {
 		return "loop, else"
 	case has("runCold"):
 		return "cold worker"
-	case has("groupcommit") || has("internal/commit") || has("Datasync") || has("SyncDir"):
+	case has("logstore/commit") || has("Datasync") || has("SyncDir"):
 		return "commit, write-back"
 	case stack == "":
 		return "runtime"

@@ -14,7 +14,7 @@ GOSEC_ALLOW += $(addsuffix :internal/testkit/kubeenv/,G112 G204 G404)
 GOSEC_ALLOW += $(addsuffix :internal/testkit/s3env/,G112 G204 G404)
 GOSEC_ALLOW += G204:internal/testkit/clouddisk/ G204:internal/testkit/delaylink/
 # Random numbers that protect nothing, such as jitter.
-GOSEC_ALLOW += G404:admin/remote.go G404:internal/loopback/ G404:logstore/ G404:internal/storage/ G404:cluster/assignment/ G404:archive/httpstore/backoff.go G404:console/page_produce.go
+GOSEC_ALLOW += G404:admin/remote.go G404:internal/loopback/ G404:logstore/ G404:cluster/assignment/ G404:archive/httpstore/backoff.go G404:console/page_produce.go
 GOSEC_ALLOW += G404:registry/schemaids/
 # Content-MD5 is the checksum that all S3 servers and Azure verify.
 GOSEC_ALLOW += G401:archive/httpstore/checksum.go G501:archive/httpstore/checksum.go

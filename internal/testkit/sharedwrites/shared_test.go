@@ -38,10 +38,10 @@ type writes map[string]float64
 // startOfCommit is paid by the first append to a log after each commit. The lock is taken only to
 // wake an idle round, so a busy broker does not take it.
 var startOfCommit = writes{
-	"groupcommit.(*Group).push":                1,
-	"commit.(*spacing).wake":                   1,
-	"groupcommit.(*Committer).wake":            1,
-	"lock in groupcommit.(*Committer).Enqueue": 1,
+	"commit.(*taskGroup).push":            1,
+	"commit.(*spacing).wake":              1,
+	"commit.(*Committer).wake":            1,
+	"lock in commit.(*Committer).Enqueue": 1,
 }
 
 // Memory that a request keeps beyond its event is counted exactly, in the budget of the broker.
