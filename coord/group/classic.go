@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -125,7 +125,7 @@ type member struct {
 
 	sessionTimeoutMs   int32
 	rebalanceTimeoutMs int32
-	protocols          []consumerlog.Protocol // by preference
+	protocols          []grouplog.Protocol // by preference
 	assignment         []byte
 	countedBytes       int64 // see weigh
 
@@ -167,7 +167,7 @@ func (m *member) metadata(name string) []byte {
 
 // matches says whether a join repeats what the member said before.
 func (m *member) matches(protocols []kmsg.JoinGroupRequestProtocol) bool {
-	return slices.EqualFunc(m.protocols, protocols, func(a consumerlog.Protocol, b kmsg.JoinGroupRequestProtocol) bool {
+	return slices.EqualFunc(m.protocols, protocols, func(a grouplog.Protocol, b kmsg.JoinGroupRequestProtocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
@@ -239,7 +239,7 @@ func (g *classicGroup) electAnyLeader() {
 // countVotes keeps how many members support each protocol.
 func (g *classicGroup) countVotes(mem *member, delta int) {
 	for i := range mem.protocols {
-		if name := mem.protocols[i].Name; !slices.ContainsFunc(mem.protocols[:i], func(p consumerlog.Protocol) bool { return p.Name == name }) {
+		if name := mem.protocols[i].Name; !slices.ContainsFunc(mem.protocols[:i], func(p grouplog.Protocol) bool { return p.Name == name }) {
 			if g.votes[name] += delta; g.votes[name] == 0 {
 				delete(g.votes, name)
 			}
@@ -347,7 +347,7 @@ func (g *classicGroup) updateSubscribedTopics() {
 	}
 	subscribed := map[string]struct{}{}
 	for _, mem := range g.members {
-		topics, ok := consumerlog.SubscriptionTopics(mem.metadata(g.protocol))
+		topics, ok := grouplog.SubscriptionTopics(mem.metadata(g.protocol))
 		if !ok {
 			return
 		}

@@ -7,7 +7,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -69,7 +69,7 @@ type regexTopics struct {
 // consumerMember is one member. The records' fields are durable, timers are not.
 type consumerMember struct {
 	id   string
-	said consumerlog.Member // its newest member record; Topics are sorted
+	said grouplog.ConsumerMember // its newest member record; Topics are sorted
 
 	epoch         int32
 	previousEpoch int32

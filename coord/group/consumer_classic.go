@@ -8,7 +8,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 	"kaas/meta"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -62,7 +62,7 @@ func (m *Machine) classicBeat(t *coord.Turn, c *consumerGroup, client Client, re
 	if code != 0 {
 		return nil, code
 	}
-	said, ok := consumerlog.ClassicMember(req.Protocols[0].Metadata)
+	said, ok := grouplog.ReadClassicMember(req.Protocols[0].Metadata)
 	if !ok {
 		return nil, codeInconsistentProtocol
 	}
@@ -83,9 +83,9 @@ func (m *Machine) classicBeat(t *coord.Turn, c *consumerGroup, client Client, re
 	if said.RebalanceTimeoutMs < 0 {
 		said.RebalanceTimeoutMs = req.SessionTimeoutMillis
 	}
-	said.Classic = &consumerlog.Classic{SessionTimeoutMs: req.SessionTimeoutMillis}
+	said.Classic = &grouplog.ClassicJoin{SessionTimeoutMs: req.SessionTimeoutMillis}
 	for i := range req.Protocols {
-		said.Classic.Protocols = append(said.Classic.Protocols, consumerlog.Protocol{Name: req.Protocols[i].Name, Metadata: bytes.Clone(req.Protocols[i].Metadata)})
+		said.Classic.Protocols = append(said.Classic.Protocols, grouplog.Protocol{Name: req.Protocols[i].Name, Metadata: bytes.Clone(req.Protocols[i].Metadata)})
 	}
 	changed, err := m.recordSaid(t, c, mem, r.MemberID, said)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 	"kaas/meta"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -101,12 +101,12 @@ func (m *Machine) upgradeRecords(g *classicGroup) ([]coord.Record, *refusal) {
 	var later []coord.Record
 	subscribed := newConsumerGroup(g.group)
 	for _, mem := range g.ordered() {
-		said, ok := consumerlog.ClassicMember(mem.metadata(g.protocolOf(mem)))
+		said, ok := grouplog.ReadClassicMember(mem.metadata(g.protocolOf(mem)))
 		if !ok {
 			return nil, unreadable
 		}
 		said.InstanceID, said.ClientID, said.ClientHost, said.RebalanceTimeoutMs = mem.instance(), mem.client.ID, mem.client.Host, mem.rebalanceTimeoutMs
-		said.Classic = &consumerlog.Classic{SessionTimeoutMs: mem.sessionTimeoutMs, Protocols: mem.protocols}
+		said.Classic = &grouplog.ClassicJoin{SessionTimeoutMs: mem.sessionTimeoutMs, Protocols: mem.protocols}
 		assigned, ok := classicAssignment(mem.assignment, image, taken, g.generation)
 		if !ok {
 			return nil, unreadable
@@ -141,7 +141,7 @@ func classicAssignment(assignment []byte, image *meta.Image, taken map[assignor.
 	if len(assignment) == 0 {
 		return owned, true
 	}
-	topics, ok := consumerlog.AssignedTopics(assignment)
+	topics, ok := grouplog.AssignedTopics(assignment)
 	if !ok {
 		return nil, false
 	}
@@ -219,11 +219,11 @@ func (m *Machine) downgrade(t *coord.Turn, c *consumerGroup, out []*consumerMemb
 // consumerAssignment is what a classic member of a consumer group has, as its own
 // protocol puts it.
 func consumerAssignment(mem *consumerMember, image *meta.Image) []byte {
-	var topics []consumerlog.NamedPartitions
+	var topics []grouplog.NamedPartitions
 	for id, partitions := range mem.assigned.plain() {
 		if topic := image.TopicByID(meta.UUID(id)); topic != nil {
-			topics = append(topics, consumerlog.NamedPartitions{Name: topic.Name, Partitions: partitions})
+			topics = append(topics, grouplog.NamedPartitions{Name: topic.Name, Partitions: partitions})
 		}
 	}
-	return consumerlog.AppendAssignment(nil, mem.said.Classic.Protocols[0].Metadata, topics)
+	return grouplog.AppendAssignment(nil, mem.said.Classic.Protocols[0].Metadata, topics)
 }

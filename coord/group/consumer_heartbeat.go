@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"kaas/coord"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -254,8 +254,8 @@ func (m *Machine) replaceConsumer(t *coord.Turn, c *consumerGroup, old *consumer
 
 // saidNext is what the coordinator knows of the member after this heartbeat: what is
 // null in it has not changed. mem is nil for a new one.
-func (mem *consumerMember) saidNext(client Client, req *kmsg.ConsumerGroupHeartbeatRequest) *consumerlog.Member {
-	said := consumerlog.Member{RebalanceTimeoutMs: -1, Regex: new(string)}
+func (mem *consumerMember) saidNext(client Client, req *kmsg.ConsumerGroupHeartbeatRequest) *grouplog.ConsumerMember {
+	said := grouplog.ConsumerMember{RebalanceTimeoutMs: -1, Regex: new(string)}
 	if mem != nil {
 		said = mem.said
 	}
@@ -273,7 +273,7 @@ func (mem *consumerMember) saidNext(client Client, req *kmsg.ConsumerGroupHeartb
 		said.Assignor = clone(req.ServerAssignor)
 	}
 	if req.SubscribedTopicNames != nil {
-		said.Topics = consumerlog.SortedSet(req.SubscribedTopicNames)
+		said.Topics = grouplog.SortedSet(req.SubscribedTopicNames)
 	}
 	if req.SubscribedTopicRegex != nil {
 		said.Regex = clone(req.SubscribedTopicRegex)
@@ -286,11 +286,11 @@ func clone(s *string) *string { return kmsg.StringPtr(strings.Clone(*s)) }
 // recordSaid records what is new about the member, or the member; changed says
 // whether it subscribes to something else now, or its vote gives the group another
 // assignor, which asks for a new plan.
-func (m *Machine) recordSaid(t *coord.Turn, c *consumerGroup, mem *consumerMember, id string, said *consumerlog.Member) (changed bool, err *refusal) {
+func (m *Machine) recordSaid(t *coord.Turn, c *consumerGroup, mem *consumerMember, id string, said *grouplog.ConsumerMember) (changed bool, err *refusal) {
 	if mem != nil && mem.said.Equal(said) {
 		return false, nil
 	}
-	before := consumerlog.Member{Regex: new(string)} // a new one that subscribes to nothing changes nothing
+	before := grouplog.ConsumerMember{Regex: new(string)} // a new one that subscribes to nothing changes nothing
 	demand, growthBytes := coord.NewMember, consumerBytes(id, said)
 	if mem != nil {
 		before = mem.said

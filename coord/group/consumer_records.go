@@ -2,66 +2,65 @@ package group
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 )
 
-func consumerKey(kind consumerlog.Kind, group, item string) []byte {
-	return consumerlog.Key{Kind: kind, Group: group, Item: item}.Append(make([]byte, 0, 6+len(group)+len(item)))
+func consumerKey(kind grouplog.Kind, group, item string) []byte {
+	return grouplog.Key{Kind: kind, Group: group, Item: item}.Encode()
 }
 
-func consumerTombstone(kind consumerlog.Kind, group, item string) coord.Record {
+func consumerTombstone(kind grouplog.Kind, group, item string) coord.Record {
 	return coord.Record{Key: consumerKey(kind, group, item)}
 }
 
 func consumerEpochRecord(group string, epoch int32, hash int64) coord.Record {
-	v := consumerlog.Group{Epoch: epoch, MetadataHash: hash}
-	return coord.Record{Key: consumerKey(consumerlog.KindGroup, group, ""), Value: v.Append(nil)}
+	v := grouplog.ConsumerGroup{Epoch: epoch, MetadataHash: hash}
+	return coord.Record{Key: consumerKey(grouplog.KindConsumerGroup, group, ""), Value: v.Append(nil)}
 }
 
-func consumerMemberRecord(group, id string, said *consumerlog.Member) coord.Record {
-	return coord.Record{Key: consumerKey(consumerlog.KindMember, group, id), Value: said.Append(nil)}
+func consumerMemberRecord(group, id string, said *grouplog.ConsumerMember) coord.Record {
+	return coord.Record{Key: consumerKey(grouplog.KindConsumerMember, group, id), Value: said.Append(nil)}
 }
 
 func consumerPlanRecord(group string, epoch int32, wallMs int64) coord.Record {
-	v := consumerlog.Target{Epoch: epoch, TimestampMs: wallMs}
-	return coord.Record{Key: consumerKey(consumerlog.KindTarget, group, ""), Value: v.Append(nil)}
+	v := grouplog.Target{Epoch: epoch, TimestampMs: wallMs}
+	return coord.Record{Key: consumerKey(grouplog.KindConsumerTarget, group, ""), Value: v.Append(nil)}
 }
 
 func consumerTargetRecord(group, id string, target assignor.Partitions) coord.Record {
-	return coord.Record{Key: consumerKey(consumerlog.KindTargetMember, group, id), Value: targetValue(target)}
+	return coord.Record{Key: consumerKey(grouplog.KindConsumerTargetMember, group, id), Value: targetValue(target)}
 }
 
 func targetValue(target assignor.Partitions) []byte {
-	topics := make([]consumerlog.TopicPartitions, 0, len(target))
+	topics := make([]grouplog.TopicPartitions, 0, len(target))
 	for _, topic := range target.Sorted() {
-		topics = append(topics, consumerlog.TopicPartitions{TopicID: topic, Partitions: target[topic]})
+		topics = append(topics, grouplog.TopicPartitions{TopicID: topic, Partitions: target[topic]})
 	}
-	return consumerlog.AppendTargetMember(nil, topics)
+	return grouplog.AppendTargetMember(nil, topics)
 }
 
 func consumerCurrentRecord(group, id string, now *current) coord.Record {
-	v := consumerlog.Current{
+	v := grouplog.ConsumerCurrent{
 		Epoch: now.epoch, PreviousEpoch: now.previousEpoch, State: int8(now.state),
 		Assigned: topicPartitions(now.assigned), Revoking: topicPartitions(now.revoking),
 	}
-	return coord.Record{Key: consumerKey(consumerlog.KindCurrent, group, id), Value: v.Append(nil)}
+	return coord.Record{Key: consumerKey(grouplog.KindConsumerCurrent, group, id), Value: v.Append(nil)}
 }
 
 func consumerRegexRecord(group, regex string, topics []string, version, wallMs int64) coord.Record {
-	v := consumerlog.Regex{Topics: topics, Version: version, TimestampMs: wallMs}
-	return coord.Record{Key: consumerKey(consumerlog.KindRegex, group, regex), Value: v.Append(nil)}
+	v := grouplog.ConsumerRegex{Topics: topics, Version: version, TimestampMs: wallMs}
+	return coord.Record{Key: consumerKey(grouplog.KindConsumerRegex, group, regex), Value: v.Append(nil)}
 }
 
-func topicPartitions(o ownedPartitions) []consumerlog.TopicPartitions {
-	topics := make([]consumerlog.TopicPartitions, 0, len(o))
+func topicPartitions(o ownedPartitions) []grouplog.TopicPartitions {
+	topics := make([]grouplog.TopicPartitions, 0, len(o))
 	for _, topic := range o.sorted() {
-		one := consumerlog.TopicPartitions{TopicID: topic, Partitions: slices.Sorted(maps.Keys(o[topic]))}
+		one := grouplog.TopicPartitions{TopicID: topic, Partitions: slices.Sorted(maps.Keys(o[topic]))}
 		one.Epochs = make([]int32, 0, len(one.Partitions))
 		for _, p := range one.Partitions {
 			one.Epochs = append(one.Epochs, o[topic][p])
@@ -73,7 +72,7 @@ func topicPartitions(o ownedPartitions) []consumerlog.TopicPartitions {
 
 // ownedFrom reads a list of the log. Kafka before 4.4 has no epochs there; the
 // member's own epoch is the newest at which they can have been given.
-func ownedFrom(topics []consumerlog.TopicPartitions, memberEpoch int32) ownedPartitions {
+func ownedFrom(topics []grouplog.TopicPartitions, memberEpoch int32) ownedPartitions {
 	o := make(ownedPartitions, len(topics))
 	for i := range topics {
 		t := &topics[i]
@@ -98,9 +97,9 @@ func ownedFrom(topics []consumerlog.TopicPartitions, memberEpoch int32) ownedPar
 // memberTombstones forget one member.
 func memberTombstones(group, id string) []coord.Record {
 	return []coord.Record{
-		consumerTombstone(consumerlog.KindCurrent, group, id),
-		consumerTombstone(consumerlog.KindTargetMember, group, id),
-		consumerTombstone(consumerlog.KindMember, group, id),
+		consumerTombstone(grouplog.KindConsumerCurrent, group, id),
+		consumerTombstone(grouplog.KindConsumerTargetMember, group, id),
+		consumerTombstone(grouplog.KindConsumerMember, group, id),
 	}
 }
 
@@ -111,72 +110,40 @@ func (c *consumerGroup) tombstones() []coord.Record {
 		records = append(records, memberTombstones(c.id, mem.id)...)
 	}
 	for _, regex := range slices.Sorted(maps.Keys(c.regexes)) {
-		records = append(records, consumerTombstone(consumerlog.KindRegex, c.id, regex))
+		records = append(records, consumerTombstone(grouplog.KindConsumerRegex, c.id, regex))
 	}
 	if c.partitionMetadata {
-		records = append(records, consumerTombstone(consumerlog.KindPartitionMetadata, c.id, ""))
+		records = append(records, consumerTombstone(grouplog.KindConsumerPartitionMetadata, c.id, ""))
 	}
-	return append(records, consumerTombstone(consumerlog.KindTarget, c.id, ""), consumerTombstone(consumerlog.KindGroup, c.id, ""))
+	return append(records, consumerTombstone(grouplog.KindConsumerTarget, c.id, ""), consumerTombstone(grouplog.KindConsumerGroup, c.id, ""))
 }
 
-// replayConsumer applies a record of a consumer group. A value that comes first
-// makes the group; tombstones of what is unknown say nothing.
-func (m *Machine) replayConsumer(r *coord.Record) error {
-	key, err := consumerlog.ReadKey(r.Key)
-	if err != nil {
-		return fmt.Errorf("group: %w", err)
-	}
-	if r.Value == nil {
-		if c, ok := lookup[*consumerGroup](m, key.Group); ok {
-			before := c.part(&key)
-			m.forgetConsumer(c, &key)
-			c.replace(before, c.part(&key))
-			c.changedIn = r.Batch
-			m.replayedRemoval(c.group)
-		}
-		return nil
-	}
-	apply, err := decodeConsumer(&key, r.Value)
-	if err != nil {
-		return fmt.Errorf("group: %w", err)
-	}
-	c := install(m, key.Group, newConsumerGroup)
-	c.changedIn = r.Batch
-	before := c.part(&key)
-	apply(m, c)
-	c.replace(before, c.part(&key))
-	c.recount()
-	return nil
-}
-
-// decodeConsumer reads the value and returns what it does, so that a value that
-// cannot be read does nothing.
-func decodeConsumer(key *consumerlog.Key, value []byte) (func(*Machine, *consumerGroup), error) {
+func (m *Machine) decodeConsumer(key grouplog.Key, value []byte) (func(*consumerGroup), error) {
 	id := key.Item
 	switch key.Kind {
-	case consumerlog.KindGroup:
-		v, err := consumerlog.ReadGroup(value)
-		return func(_ *Machine, c *consumerGroup) { c.epoch, c.metadataHash = v.Epoch, v.MetadataHash }, err
-	case consumerlog.KindPartitionMetadata:
-		return func(_ *Machine, c *consumerGroup) { c.partitionMetadata = true }, nil
-	case consumerlog.KindMember:
-		v, err := consumerlog.ReadMember(value)
+	case grouplog.KindConsumerGroup:
+		v, err := grouplog.ReadConsumerGroup(value)
+		return func(c *consumerGroup) { c.epoch, c.metadataHash = v.Epoch, v.MetadataHash }, err
+	case grouplog.KindConsumerPartitionMetadata:
+		return func(c *consumerGroup) { c.partitionMetadata = true }, nil
+	case grouplog.KindConsumerMember:
+		v, err := grouplog.ReadConsumerMember(value)
 		if err == nil && v.Classic != nil && len(v.Classic.Protocols) == 0 {
 			err = errors.New("a classic member without a protocol")
 		}
-		return func(m *Machine, c *consumerGroup) { m.consumerMember(c, id).replaySaid(c, v) }, err
-	case consumerlog.KindTarget:
-		v, err := consumerlog.ReadTarget(value)
-		return func(_ *Machine, c *consumerGroup) { c.assignmentEpoch, c.assignmentMs = v.Epoch, v.TimestampMs }, err
-	case consumerlog.KindTargetMember:
-		topics, err := consumerlog.ReadTargetMember(value)
-		return func(_ *Machine, c *consumerGroup) { c.targets[id] = ownedFrom(topics, 0).plain() }, err
-	case consumerlog.KindCurrent:
-		v, err := consumerlog.ReadCurrent(value)
-		return func(m *Machine, c *consumerGroup) { m.consumerMember(c, id).replayCurrent(c, v) }, err
+		return func(c *consumerGroup) { m.consumerMember(c, id).replaySaid(c, v) }, err
+	case grouplog.KindConsumerTarget:
+		v, err := grouplog.ReadTarget(value)
+		return func(c *consumerGroup) { c.assignmentEpoch, c.assignmentMs = v.Epoch, v.TimestampMs }, err
+	case grouplog.KindConsumerTargetMember:
+		topics, err := grouplog.ReadTargetMember(value)
+		return func(c *consumerGroup) { c.targets[id] = ownedFrom(topics, 0).plain() }, err
+	case grouplog.KindConsumerCurrent:
+		v, err := grouplog.ReadConsumerCurrent(value)
+		return func(c *consumerGroup) { m.consumerMember(c, id).replayCurrent(c, v) }, err
 	default:
-		v, err := consumerlog.ReadRegex(value)
-		return func(_ *Machine, c *consumerGroup) {
+		v, err := grouplog.ReadConsumerRegex(value)
+		return func(c *consumerGroup) {
 			slices.Sort(v.Topics)
 			c.regexes[id] = &regexTopics{topics: v.Topics, version: v.Version}
 		}, err
@@ -199,7 +166,7 @@ func (m *Machine) consumerMember(c *consumerGroup, id string) *consumerMember {
 	return mem
 }
 
-func (mem *consumerMember) replaySaid(c *consumerGroup, said *consumerlog.Member) {
+func (mem *consumerMember) replaySaid(c *consumerGroup, said *grouplog.ConsumerMember) {
 	slices.Sort(said.Topics)
 	said.Topics = slices.Compact(said.Topics)
 	c.names.count(mem.said.Topics, -1)
@@ -217,7 +184,7 @@ func (mem *consumerMember) releaseInstance(c *consumerGroup) {
 	}
 }
 
-func (mem *consumerMember) replayCurrent(c *consumerGroup, v *consumerlog.Current) {
+func (mem *consumerMember) replayCurrent(c *consumerGroup, v *grouplog.ConsumerCurrent) {
 	assigned, revoking := ownedFrom(v.Assigned, v.Epoch), ownedFrom(v.Revoking, v.Epoch)
 	c.own(mem.id, []ownedPartitions{mem.assigned, mem.revoking}, []ownedPartitions{assigned, revoking})
 	mem.epoch, mem.previousEpoch, mem.state = v.Epoch, v.PreviousEpoch, memberState(v.State)
@@ -225,30 +192,30 @@ func (mem *consumerMember) replayCurrent(c *consumerGroup, v *consumerlog.Curren
 }
 
 // forgetConsumer applies a tombstone.
-func (m *Machine) forgetConsumer(c *consumerGroup, key *consumerlog.Key) {
+func (m *Machine) forgetConsumer(c *consumerGroup, key grouplog.Key) {
 	mem := c.members[key.Item]
 	switch key.Kind {
-	case consumerlog.KindGroup:
+	case grouplog.KindConsumerGroup:
 		c.membership = m.newClassicGroup(c.group)
-	case consumerlog.KindPartitionMetadata:
+	case grouplog.KindConsumerPartitionMetadata:
 		c.partitionMetadata = false
-	case consumerlog.KindMember:
+	case grouplog.KindConsumerMember:
 		if mem != nil {
 			c.own(mem.id, []ownedPartitions{mem.assigned, mem.revoking}, nil)
 			mem.releaseInstance(c)
 			c.names.count(mem.said.Topics, -1)
 			delete(c.members, mem.id)
 		}
-	case consumerlog.KindTarget:
+	case grouplog.KindConsumerTarget:
 		c.assignmentEpoch, c.assignmentMs = 0, 0
-	case consumerlog.KindTargetMember:
+	case grouplog.KindConsumerTargetMember:
 		delete(c.targets, key.Item)
-	case consumerlog.KindCurrent:
+	case grouplog.KindConsumerCurrent:
 		if mem != nil {
 			c.own(mem.id, []ownedPartitions{mem.assigned, mem.revoking}, nil)
 			mem.epoch, mem.previousEpoch, mem.state, mem.assigned, mem.revoking = 0, 0, memberStable, nil, nil
 		}
-	case consumerlog.KindRegex:
+	case grouplog.KindConsumerRegex:
 		delete(c.regexes, key.Item)
 	}
 }

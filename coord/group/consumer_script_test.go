@@ -10,7 +10,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 	"kaas/meta"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -140,41 +140,41 @@ func (s *script) describedText(a *kmsg.Assignment) string {
 
 // consumerRecordText is a record of a consumer group for the reader.
 func (s *script) consumerRecordText(key, value []byte) string {
-	k, err := consumerlog.ReadKey(key)
+	k, err := grouplog.ReadKey(key)
 	if err != nil {
 		return err.Error()
 	}
-	name := map[consumerlog.Kind]string{
-		consumerlog.KindGroup: "epoch", consumerlog.KindPartitionMetadata: "metadata", consumerlog.KindMember: "member", consumerlog.KindTarget: "plan",
-		consumerlog.KindTargetMember: "target", consumerlog.KindCurrent: "current", consumerlog.KindRegex: "regex",
+	name := map[grouplog.Kind]string{
+		grouplog.KindConsumerGroup: "epoch", grouplog.KindConsumerPartitionMetadata: "metadata", grouplog.KindConsumerMember: "member", grouplog.KindConsumerTarget: "plan",
+		grouplog.KindConsumerTargetMember: "target", grouplog.KindConsumerCurrent: "current", grouplog.KindConsumerRegex: "regex",
 	}[k.Kind]
 	text := strings.TrimRight(fmt.Sprintf("%s %s %s", name, k.Group, k.Item), " ")
 	if value == nil {
 		return text + " tombstone"
 	}
 	switch k.Kind {
-	case consumerlog.KindGroup:
-		v, _ := consumerlog.ReadGroup(value)
+	case grouplog.KindConsumerGroup:
+		v, _ := grouplog.ReadConsumerGroup(value)
 		return fmt.Sprintf("%s %d", text, v.Epoch)
-	case consumerlog.KindMember:
-		v, _ := consumerlog.ReadMember(value)
+	case grouplog.KindConsumerMember:
+		v, _ := grouplog.ReadConsumerMember(value)
 		text += fmt.Sprintf(" %v %q timeout=%d", v.Topics, *v.Regex, v.RebalanceTimeoutMs)
 		if v.Classic != nil {
 			text += fmt.Sprintf(" classic session=%d", v.Classic.SessionTimeoutMs)
 		}
 		return text
-	case consumerlog.KindTarget:
-		v, _ := consumerlog.ReadTarget(value)
+	case grouplog.KindConsumerTarget:
+		v, _ := grouplog.ReadTarget(value)
 		return fmt.Sprintf("%s %d", text, v.Epoch)
-	case consumerlog.KindTargetMember:
-		v, _ := consumerlog.ReadTargetMember(value)
+	case grouplog.KindConsumerTargetMember:
+		v, _ := grouplog.ReadTargetMember(value)
 		return text + " " + s.partitionsText(ownedFrom(v, 0).plain())
-	case consumerlog.KindCurrent:
-		v, _ := consumerlog.ReadCurrent(value)
+	case grouplog.KindConsumerCurrent:
+		v, _ := grouplog.ReadConsumerCurrent(value)
 		return fmt.Sprintf("%s %d after %d state=%d has %s gives up %s", text, v.Epoch, v.PreviousEpoch, v.State,
 			s.partitionsText(ownedFrom(v.Assigned, 0).plain()), s.partitionsText(ownedFrom(v.Revoking, 0).plain()))
 	default:
-		v, _ := consumerlog.ReadRegex(value)
+		v, _ := grouplog.ReadConsumerRegex(value)
 		return fmt.Sprintf("%s %v", text, v.Topics)
 	}
 }

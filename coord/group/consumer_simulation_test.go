@@ -11,7 +11,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 
@@ -493,7 +493,7 @@ func (c *simConsumer) synced(life int, generation int32, r *kmsg.SyncGroupRespon
 		return
 	}
 	s.stats["classic sync"]++
-	topics, _ := consumerlog.AssignedTopics(r.MemberAssignment)
+	topics, _ := grouplog.AssignedTopics(r.MemberAssignment)
 	told := map[string]bool{}
 	for _, topic := range topics {
 		for _, p := range topic.Partitions {

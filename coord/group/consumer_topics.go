@@ -6,7 +6,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 	"kaas/internal/limits"
 	"kaas/meta"
 )
@@ -82,7 +82,7 @@ func (m *Machine) refreshRegexes(t *coord.Turn, c *consumerGroup, image *meta.Im
 	}
 	for regex := range c.regexes {
 		if !used[regex] {
-			records = append(records, consumerTombstone(consumerlog.KindRegex, c.id, regex))
+			records = append(records, consumerTombstone(grouplog.KindConsumerRegex, c.id, regex))
 		}
 	}
 	if all && allowed != nil {

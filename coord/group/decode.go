@@ -7,9 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/coord/group/consumerlog"
-	"kaas/coord/group/sharelog"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 )
 
 // recordType is a type of record in __consumer_offsets, with Kafka's name.
@@ -30,32 +28,38 @@ func readMessage[M any, P interface {
 	return message, message.ReadFrom(src)
 }
 
+// readMemberKey reads a key of a share or streams group, whose item is always a member.
+func readMemberKey(src []byte) (any, error) {
+	key, err := grouplog.ReadKey(src)
+	return struct{ Group, Member string }{key.Group, key.Item}, err
+}
+
 func recordTypeOf(kind int16) (recordType, bool) {
 	offset := typeOf("OffsetCommit", readMessage[kmsg.OffsetCommitKey], readMessage[kmsg.OffsetCommitValue])
 	t, known := map[int16]recordType{
 		keyOffsetCommitOld: offset, keyOffsetCommit: offset,
 		keyGroupMetadata: typeOf("GroupMetadata", readMessage[kmsg.GroupMetadataKey], decodeGroup),
 
-		int16(consumerlog.KindGroup):        typeOf("ConsumerGroupMetadata", consumerlog.ReadKey, consumerlog.ReadGroup),
-		int16(consumerlog.KindMember):       typeOf("ConsumerGroupMemberMetadata", consumerlog.ReadKey, consumerlog.ReadMember),
-		int16(consumerlog.KindTarget):       typeOf("ConsumerGroupTargetAssignmentMetadata", consumerlog.ReadKey, consumerlog.ReadTarget),
-		int16(consumerlog.KindTargetMember): typeOf("ConsumerGroupTargetAssignmentMember", consumerlog.ReadKey, consumerlog.ReadTargetMember),
-		int16(consumerlog.KindCurrent):      typeOf("ConsumerGroupCurrentMemberAssignment", consumerlog.ReadKey, consumerlog.ReadCurrent),
-		int16(consumerlog.KindRegex):        typeOf("ConsumerGroupRegularExpression", consumerlog.ReadKey, consumerlog.ReadRegex),
+		int16(grouplog.KindConsumerGroup):        typeOf("ConsumerGroupMetadata", grouplog.ReadKey, grouplog.ReadConsumerGroup),
+		int16(grouplog.KindConsumerMember):       typeOf("ConsumerGroupMemberMetadata", grouplog.ReadKey, grouplog.ReadConsumerMember),
+		int16(grouplog.KindConsumerTarget):       typeOf("ConsumerGroupTargetAssignmentMetadata", grouplog.ReadKey, grouplog.ReadTarget),
+		int16(grouplog.KindConsumerTargetMember): typeOf("ConsumerGroupTargetAssignmentMember", grouplog.ReadKey, grouplog.ReadTargetMember),
+		int16(grouplog.KindConsumerCurrent):      typeOf("ConsumerGroupCurrentMemberAssignment", grouplog.ReadKey, grouplog.ReadConsumerCurrent),
+		int16(grouplog.KindConsumerRegex):        typeOf("ConsumerGroupRegularExpression", grouplog.ReadKey, grouplog.ReadConsumerRegex),
 
-		int16(sharelog.KindMember):       typeOf("ShareGroupMemberMetadata", sharelog.ReadKey, sharelog.ReadMember),
-		int16(sharelog.KindGroup):        typeOf("ShareGroupMetadata", sharelog.ReadKey, sharelog.ReadGroup),
-		int16(sharelog.KindTarget):       typeOf("ShareGroupTargetAssignmentMetadata", sharelog.ReadKey, consumerlog.ReadTarget),
-		int16(sharelog.KindTargetMember): typeOf("ShareGroupTargetAssignmentMember", sharelog.ReadKey, consumerlog.ReadTargetMember),
-		int16(sharelog.KindCurrent):      typeOf("ShareGroupCurrentMemberAssignment", sharelog.ReadKey, sharelog.ReadCurrent),
-		int16(sharelog.KindPartitions):   typeOf("ShareGroupStatePartitionMetadata", sharelog.ReadKey, sharelog.ReadTopics),
+		int16(grouplog.KindShareMember):       typeOf("ShareGroupMemberMetadata", readMemberKey, grouplog.ReadShareMember),
+		int16(grouplog.KindShareGroup):        typeOf("ShareGroupMetadata", readMemberKey, grouplog.ReadShareGroup),
+		int16(grouplog.KindShareTarget):       typeOf("ShareGroupTargetAssignmentMetadata", readMemberKey, grouplog.ReadTarget),
+		int16(grouplog.KindShareTargetMember): typeOf("ShareGroupTargetAssignmentMember", readMemberKey, grouplog.ReadTargetMember),
+		int16(grouplog.KindShareCurrent):      typeOf("ShareGroupCurrentMemberAssignment", readMemberKey, grouplog.ReadShareCurrent),
+		int16(grouplog.KindSharePartitions):   typeOf("ShareGroupStatePartitionMetadata", readMemberKey, grouplog.ReadShareTopics),
 
-		int16(streamslog.KindGroup):        typeOf("StreamsGroupMetadata", streamslog.ReadKey, streamslog.ReadGroup),
-		int16(streamslog.KindMember):       typeOf("StreamsGroupMemberMetadata", streamslog.ReadKey, streamslog.ReadMember),
-		int16(streamslog.KindTarget):       typeOf("StreamsGroupTargetAssignmentMetadata", streamslog.ReadKey, consumerlog.ReadTarget),
-		int16(streamslog.KindTargetMember): typeOf("StreamsGroupTargetAssignmentMember", streamslog.ReadKey, streamslog.ReadTargetMember),
-		int16(streamslog.KindCurrent):      typeOf("StreamsGroupCurrentMemberAssignment", streamslog.ReadKey, streamslog.ReadCurrent),
-		int16(streamslog.KindTopology):     typeOf("StreamsGroupTopology", streamslog.ReadKey, streamslog.ReadTopology),
+		int16(grouplog.KindStreamsGroup):        typeOf("StreamsGroupMetadata", readMemberKey, grouplog.ReadStreamsGroup),
+		int16(grouplog.KindStreamsMember):       typeOf("StreamsGroupMemberMetadata", readMemberKey, grouplog.ReadStreamsMember),
+		int16(grouplog.KindStreamsTarget):       typeOf("StreamsGroupTargetAssignmentMetadata", readMemberKey, grouplog.ReadTarget),
+		int16(grouplog.KindStreamsTargetMember): typeOf("StreamsGroupTargetAssignmentMember", readMemberKey, grouplog.ReadTargetTasks),
+		int16(grouplog.KindStreamsCurrent):      typeOf("StreamsGroupCurrentMemberAssignment", readMemberKey, grouplog.ReadStreamsCurrent),
+		int16(grouplog.KindStreamsTopology):     typeOf("StreamsGroupTopology", readMemberKey, grouplog.ReadTopology),
 	}[kind]
 	return t, known
 }

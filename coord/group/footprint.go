@@ -3,9 +3,7 @@ package group
 import (
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/consumerlog"
-	"kaas/coord/group/sharelog"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 	"kaas/coord/group/topology"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -81,7 +79,7 @@ func (o *offset) bytes() int64 {
 	return bytes
 }
 
-func protocolsBytes(protocols []consumerlog.Protocol) (bytes int64) {
+func protocolsBytes(protocols []grouplog.Protocol) (bytes int64) {
 	for _, p := range protocols {
 		bytes += protocolBytes + textBytes(p.Name) + coord.TextBytes(len(p.Metadata))
 	}
@@ -116,7 +114,7 @@ func (g *classicGroup) weigh(mem *member) {
 
 func (p *pendingMember) bytes() int64 { return pendingBytes + textBytes(p.id) }
 
-func consumerBytes(id string, said *consumerlog.Member) int64 {
+func consumerBytes(id string, said *grouplog.ConsumerMember) int64 {
 	bytes := memberBytes + namesBytes(said.Topics) + textBytes(id, id, said.ClientID, said.ClientHost,
 		orEmpty(said.InstanceID), orEmpty(said.RackID), orEmpty(said.Regex))
 	if said.Classic != nil {
@@ -158,7 +156,7 @@ func ownedBytes[P []int32 | map[int32]int32](topics map[assignor.TopicID]P) int6
 }
 
 // part measures what a record with this key can change.
-func (c *consumerGroup) part(key *consumerlog.Key) footprint {
+func (c *consumerGroup) part(key grouplog.Key) footprint {
 	f := footprint{
 		membersBytes: int64(len(c.names))*mapKeyBytes + c.regexes[key.Item].bytes(key.Item),
 		targetBytes:  ownedBytes(c.targets[key.Item]),
@@ -170,7 +168,7 @@ func (c *consumerGroup) part(key *consumerlog.Key) footprint {
 	return f
 }
 
-func shareMemberBytes(id string, said *sharelog.Member) int64 {
+func shareMemberBytes(id string, said *grouplog.ShareMember) int64 {
 	return memberBytes + namesBytes(said.Topics) +
 		textBytes(id, said.ClientID, said.ClientHost, orEmpty(said.RackID))
 }
@@ -183,16 +181,16 @@ func listedBytes(topics assignor.Partitions) int64 {
 }
 
 // part measures what a record with this key can change.
-func (s *shareGroup) part(key sharelog.Key) footprint {
+func (s *shareGroup) part(key grouplog.Key) footprint {
 	f := footprint{
 		membersBytes: int64(len(s.names)) * mapKeyBytes,
-		targetBytes:  listedBytes(s.targets[key.Member]),
+		targetBytes:  listedBytes(s.targets[key.Item]),
 	}
-	if mem := s.members[key.Member]; mem != nil {
-		f.membersBytes += shareMemberBytes(mem.id, &mem.Member)
+	if mem := s.members[key.Item]; mem != nil {
+		f.membersBytes += shareMemberBytes(mem.id, &mem.ShareMember)
 		f.currentBytes = listedBytes(mem.Assigned)
 	}
-	if key.Kind == sharelog.KindPartitions && len(s.topics) > 0 {
+	if key.Kind == grouplog.KindSharePartitions && len(s.topics) > 0 {
 		f.storedBytes = assignmentBytes
 		for _, topic := range s.topics {
 			partitions := int64(len(topic.Initializing) + len(topic.Initialized))
@@ -202,7 +200,7 @@ func (s *shareGroup) part(key sharelog.Key) footprint {
 	return f
 }
 
-func streamsMemberBytes(id string, v *streamslog.Member) int64 {
+func streamsMemberBytes(id string, v *grouplog.StreamsMember) int64 {
 	bytes := memberBytes +
 		textBytes(id, id, v.ClientID, v.ClientHost, v.ProcessID, orEmpty(v.InstanceID), orEmpty(v.RackID))
 	if v.Endpoint != nil {
@@ -214,7 +212,7 @@ func streamsMemberBytes(id string, v *streamslog.Member) int64 {
 	return bytes
 }
 
-func tasksBytes(tasks streamslog.Tasks) int64 { return int64(len(tasks)) * taskBytes }
+func tasksBytes(tasks grouplog.Tasks) int64 { return int64(len(tasks)) * taskBytes }
 
 func taskOffsetsBytes(offsets []kmsg.TaskOffset) (bytes int64) {
 	for i := range offsets {
@@ -248,14 +246,14 @@ func topologyBytes(t *topology.Topology) int64 {
 }
 
 // part measures what a record with this key can change.
-func (s *streamsGroup) part(key streamslog.Key) footprint {
-	f := footprint{targetBytes: tasksBytes(s.targets[key.Member])}
-	if mem := s.members[key.Member]; mem != nil {
+func (s *streamsGroup) part(key grouplog.Key) footprint {
+	f := footprint{targetBytes: tasksBytes(s.targets[key.Item])}
+	if mem := s.members[key.Item]; mem != nil {
 		f.membersBytes = streamsMemberBytes(mem.id, &mem.metadata) +
 			taskOffsetsBytes(mem.offsets) + taskOffsetsBytes(mem.endOffsets)
 		f.currentBytes = tasksBytes(mem.Assigned) + tasksBytes(mem.Revoking)
 	}
-	if key.Kind == streamslog.KindTopology && s.topology != nil {
+	if key.Kind == grouplog.KindStreamsTopology && s.topology != nil {
 		f.storedBytes = topologyBytes(s.topology.Topology)
 	}
 	return f

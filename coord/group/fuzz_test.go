@@ -12,9 +12,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/coord/group/consumerlog"
-	"kaas/coord/group/sharelog"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 	"kaas/coord/share"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
@@ -33,7 +31,7 @@ func FuzzReplay(f *testing.F) {
 	instance := "i"
 	for _, id := range []string{"a", "b"} {
 		mem := m.newMember(g, id, &instance, Client{ID: "c", Host: "/h"})
-		mem.protocols = []consumerlog.Protocol{{Name: "range", Metadata: scriptMetadata("topics(t)")}}
+		mem.protocols = []grouplog.Protocol{{Name: "range", Metadata: scriptMetadata("topics(t)")}}
 		g.add(mem)
 	}
 	group := g.metadataRecord(map[string][]byte{"a": []byte("x")})
@@ -46,11 +44,11 @@ func FuzzReplay(f *testing.F) {
 	f.Add([]byte{0, 3, 0, 1, 'g'}, []byte{0, 0}, false)
 	f.Add([]byte{}, []byte{}, false)
 	f.Fuzz(func(t *testing.T, key, value []byte, transactional bool) {
-		if len(key) > 1 && consumerlog.Kind(key[1]).Known() {
+		if len(key) > 1 && grouplog.Kind(key[1]).IsConsumer() {
 			return // FuzzConsumerReplay
 		}
 		// One record of these protocols is only a part of a group, so checkMachine does not hold.
-		partial := len(key) > 1 && (sharelog.Kind(key[1]).Known() || streamslog.Kind(key[1]).Known())
+		partial := len(key) > 1 && (grouplog.Kind(key[1]).IsShare() || grouplog.Kind(key[1]).IsStreams())
 		check := func(m *Machine) {
 			if !partial {
 				testutil.Must(t, checkMachine(m))
@@ -266,13 +264,13 @@ func FuzzConsumerReplay(f *testing.F) {
 			data = rest
 		}
 	}
-	shareKey := func(kind sharelog.Kind) []byte {
-		return sharelog.Key{Kind: kind, Group: "g", Member: "a"}.Encode()
+	shareKey := func(kind grouplog.Kind) []byte {
+		return grouplog.Key{Kind: kind, Group: "g", Item: "a"}.Encode()
 	}
-	member := (&sharelog.Member{Topics: []string{"t"}}).Encode()
-	for kind := sharelog.KindMember; kind.Known(); kind++ {
-		f.Add(shareKey(sharelog.KindMember), member, shareKey(kind), make([]byte, 16),
-			shareKey(sharelog.KindTargetMember), make([]byte, 4))
+	member := (&grouplog.ShareMember{Topics: []string{"t"}}).Encode()
+	for kind := grouplog.KindShareMember; kind.IsShare(); kind++ {
+		f.Add(shareKey(grouplog.KindShareMember), member, shareKey(kind), make([]byte, 16),
+			shareKey(grouplog.KindShareTargetMember), make([]byte, 4))
 	}
 	f.Fuzz(func(t *testing.T, k1, v1, k2, v2, k3, v3 []byte) {
 		c := newFuzzCourse(t)

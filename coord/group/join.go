@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"kaas/coord"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 	"kaas/internal/limits"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -261,10 +261,10 @@ func (j *joining) adopt(mem *member) {
 	if mem.rebalanceTimeoutMs < 0 { // v0 has none
 		mem.rebalanceTimeoutMs = j.req.SessionTimeoutMillis
 	}
-	mem.protocols = make([]consumerlog.Protocol, 0, len(j.req.Protocols))
+	mem.protocols = make([]grouplog.Protocol, 0, len(j.req.Protocols))
 	for i := range j.req.Protocols {
 		p := &j.req.Protocols[i]
-		mem.protocols = append(mem.protocols, consumerlog.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)})
+		mem.protocols = append(mem.protocols, grouplog.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)})
 	}
 }
 

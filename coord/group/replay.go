@@ -5,9 +5,7 @@ import (
 	"fmt"
 
 	"kaas/coord"
-	"kaas/coord/group/consumerlog"
-	"kaas/coord/group/sharelog"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 	"kaas/internal/contain"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -27,19 +25,59 @@ func (m *Machine) Replay(r *coord.Record) error {
 		return m.replayOffset(r)
 	case keyGroupMetadata:
 		return m.replayGroup(r)
-	default:
-		if consumerlog.Kind(version).Known() {
-			return m.replayConsumer(r)
+	}
+	switch kind := grouplog.Kind(version); {
+	case kind.IsConsumer():
+		return replayKeyed(m, r, newConsumerGroup, m.decodeConsumer, m.forgetConsumer)
+	case kind.IsShare():
+		return replayKeyed(m, r, newShareGroup, m.decodeShare, m.forgetShare)
+	case kind.IsStreams():
+		return replayKeyed(m, r, newStreamsGroup, m.decodeStreams, m.forgetStreams)
+	}
+	m.unknownRecords++
+	return nil
+}
+
+// keyedGroup is a consumer, share or streams group, which is stored in many records.
+type keyedGroup interface {
+	membership
+	// part is the footprint of what the record with this key has stored.
+	part(grouplog.Key) footprint
+}
+
+// replayKeyed applies a record of a keyedGroup. Any value creates the group, and a tombstone for
+// an unknown group is ignored. decode returns the effect of a value, so that a damaged one has none.
+func replayKeyed[T keyedGroup](
+	m *Machine, r *coord.Record, newGroup func(*group) T,
+	decode func(grouplog.Key, []byte) (func(T), error), forget func(T, grouplog.Key),
+) error {
+	key, err := grouplog.ReadKey(r.Key)
+	if err != nil {
+		return fmt.Errorf("group: %w", err)
+	}
+	if r.Value == nil {
+		if typed, ok := lookup[T](m, key.Group); ok {
+			g := m.groups[key.Group]
+			before := typed.part(key)
+			forget(typed, key)
+			typed.measured().replace(before, typed.part(key))
+			g.changedIn = r.Batch
+			m.replayedRemoval(g)
 		}
-		if sharelog.Kind(version).Known() {
-			return m.replayShare(r)
-		}
-		if streamslog.Kind(version).Known() {
-			return m.replayStreams(r)
-		}
-		m.unknownRecords++
 		return nil
 	}
+	apply, err := decode(key, r.Value)
+	if err != nil {
+		return fmt.Errorf("group: %w", err)
+	}
+	typed := install(m, key.Group, newGroup)
+	g := m.groups[key.Group]
+	g.changedIn = r.Batch
+	before := typed.part(key)
+	apply(typed)
+	typed.measured().replace(before, typed.part(key))
+	g.recount()
+	return nil
 }
 
 func (m *Machine) replayOffset(r *coord.Record) error {
@@ -143,7 +181,7 @@ func (g *classicGroup) loaded(m *Machine, t *coord.Turn) {
 		if mem.rebalanceTimeoutMs < 0 { // the record is older than the field
 			mem.rebalanceTimeoutMs = r.SessionTimeoutMillis
 		}
-		mem.protocols = []consumerlog.Protocol{{Name: g.protocol, Metadata: bytes.Clone(r.Subscription)}}
+		mem.protocols = []grouplog.Protocol{{Name: g.protocol, Metadata: bytes.Clone(r.Subscription)}}
 		mem.assignment = bytes.Clone(r.Assignment)
 		g.add(mem)
 		m.touch(t, mem)

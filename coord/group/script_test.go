@@ -14,7 +14,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/coord/group/consumerlog"
+	"kaas/coord/group/grouplog"
 	"kaas/meta"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -331,7 +331,7 @@ func deref(s *string) string {
 
 // assignmentText shows what the coordinator made itself in a readable form.
 func assignmentText(b []byte) string {
-	topics, ok := consumerlog.AssignedTopics(b)
+	topics, ok := grouplog.AssignedTopics(b)
 	if !ok {
 		return fmt.Sprintf("%q", b)
 	}
@@ -580,7 +580,7 @@ func (s *script) crash(w words) {
 func (s *script) records(words) {
 	err := s.log.Records(s.seen, func(offset int64, key, value []byte) {
 		text := recordText(key, value)
-		if kind := consumerlog.Kind(key[1]); kind.Known() {
+		if kind := grouplog.Kind(key[1]); kind.IsConsumer() {
 			text = s.consumerRecordText(key, value)
 		}
 		s.printf("%d %s", offset, text)

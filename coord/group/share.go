@@ -6,7 +6,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/sharelog"
+	"kaas/coord/group/grouplog"
 	"kaas/coord/share"
 	"kaas/meta"
 
@@ -43,7 +43,7 @@ type shareGroup struct {
 	members map[string]*shareMember
 	names   subscriptions
 	targets map[string]assignor.Partitions
-	topics  sharelog.Topics
+	topics  grouplog.ShareTopics
 	// hadTopics stays set when the last of them goes.
 	hadTopics bool
 
@@ -59,8 +59,8 @@ type shareGroup struct {
 
 type shareMember struct {
 	id string
-	sharelog.Member
-	sharelog.Current
+	grouplog.ShareMember
+	grouplog.ShareCurrent
 	session session
 }
 
@@ -68,7 +68,7 @@ type shareMember struct {
 func newShareGroup(of *group) *shareGroup {
 	return &shareGroup{
 		group: of, epochs: epochs{epoch: newConsumerEpoch, assignmentEpoch: newConsumerEpoch},
-		members: map[string]*shareMember{}, names: subscriptions{}, targets: map[string]assignor.Partitions{}, topics: sharelog.Topics{},
+		members: map[string]*shareMember{}, names: subscriptions{}, targets: map[string]assignor.Partitions{}, topics: grouplog.ShareTopics{},
 	}
 }
 

@@ -7,8 +7,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/consumerlog"
-	"kaas/coord/group/sharelog"
+	"kaas/coord/group/grouplog"
 	"kaas/meta"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -90,28 +89,28 @@ func (m *Machine) admitShare(req *kmsg.ShareGroupHeartbeatRequest) (*shareGroup,
 func (m *Machine) shareBeat(t *coord.Turn, s *shareGroup, mem *shareMember, client Client, req *kmsg.ShareGroupHeartbeatRequest, r *kmsg.ShareGroupHeartbeatResponse) *refusal {
 	var before shareMember
 	if mem != nil {
-		before.Member, before.Current = mem.Member, mem.Current
+		before.ShareMember, before.ShareCurrent = mem.ShareMember, mem.ShareCurrent
 	}
-	said := before.Member
+	said := before.ShareMember
 	said.ClientID, said.ClientHost = client.ID, client.Host
 	if req.RackID != nil {
 		said.RackID = req.RackID
 	}
 	if req.SubscribedTopicNames != nil {
-		said.Topics = consumerlog.SortedSet(req.SubscribedTopicNames)
+		said.Topics = grouplog.SortedSet(req.SubscribedTopicNames)
 	}
 	image, epoch := m.image(), s.epoch
 	var records []coord.Record
-	if mem == nil || !said.Equal(&before.Member) {
+	if mem == nil || !said.Equal(&before.ShareMember) {
 		demand, growthBytes := coord.NewMember, shareMemberBytes(req.MemberID, &said)
 		if mem != nil {
 			demand = coord.Progress
-			growthBytes -= shareMemberBytes(mem.id, &mem.Member)
+			growthBytes -= shareMemberBytes(mem.id, &mem.ShareMember)
 		}
 		if err := m.admitBytes(s.id, demand, growthBytes+s.names.growthBytes(said.Topics)); err != nil {
 			return err
 		}
-		records = append(records, s.record(sharelog.KindMember, req.MemberID, said.Encode()))
+		records = append(records, s.record(grouplog.KindShareMember, req.MemberID, said.Encode()))
 	}
 	// A subscription and its epoch share a batch, so that no crash leaves a target assignment that looks current.
 	if !slices.Equal(said.Topics, before.Topics) {
@@ -201,7 +200,7 @@ func (m *Machine) advanceShare(t *coord.Turn, s *shareGroup, mem *shareMember, i
 		}
 	}
 	if mem.Epoch != s.assignmentEpoch || newEpoch {
-		next := sharelog.Current{Epoch: s.assignmentEpoch, PreviousEpoch: mem.PreviousEpoch, Assigned: assignor.Partitions{}}
+		next := grouplog.ShareCurrent{Epoch: s.assignmentEpoch, PreviousEpoch: mem.PreviousEpoch, Assigned: assignor.Partitions{}}
 		if next.Epoch != mem.Epoch {
 			next.PreviousEpoch = mem.Epoch
 		}
@@ -211,7 +210,7 @@ func (m *Machine) advanceShare(t *coord.Turn, s *shareGroup, mem *shareMember, i
 			}
 		}
 		if next.Epoch != mem.Epoch || !assignor.Equal(next.Assigned, mem.Assigned) {
-			if err := m.emit(t, s.id, s.record(sharelog.KindCurrent, mem.id, next.Encode())); err != nil {
+			if err := m.emit(t, s.id, s.record(grouplog.KindShareCurrent, mem.id, next.Encode())); err != nil {
 				return err
 			}
 		}
@@ -235,7 +234,7 @@ func (m *Machine) assignShare(t *coord.Turn, s *shareGroup, image *meta.Image) *
 		var growthBytes int64
 		for i := range members {
 			if id := members[i].ID; s.members[id] != nil && !assignor.Equal(targets[i], s.targets[id]) {
-				records = append(records, s.record(sharelog.KindTargetMember, id, targetValue(targets[i])))
+				records = append(records, s.record(grouplog.KindShareTargetMember, id, targetValue(targets[i])))
 				growthBytes += listedBytes(targets[i]) - listedBytes(s.targets[id])
 			}
 		}

@@ -5,7 +5,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/sharelog"
+	"kaas/coord/group/grouplog"
 	"kaas/coord/share"
 	"kaas/meta"
 
@@ -153,7 +153,7 @@ func (m *Machine) DeleteShareOffsets(t *coord.Turn, req *kmsg.DeleteShareGroupOf
 		return
 	}
 	r := &kmsg.DeleteShareGroupOffsetsResponse{Topics: make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(req.Topics))}
-	chosen, image := sharelog.Topics{}, m.image()
+	chosen, image := grouplog.ShareTopics{}, m.image()
 	for i, asked := range req.Topics {
 		answer := &r.Topics[i]
 		answer.Topic = asked.Topic
@@ -194,7 +194,7 @@ func (m *Machine) deleteShareGroup(t *coord.Turn, s *shareGroup, done func(code 
 
 // deleteShareState deletes the state of some of the group's topics. A topic that fails stays Deleting
 // until its next deletion or use.
-func (m *Machine) deleteShareState(t *coord.Turn, s *shareGroup, chosen sharelog.Topics, finish func(*coord.Turn, map[assignor.TopicID]*kerr.Error), failed func(code int16)) {
+func (m *Machine) deleteShareState(t *coord.Turn, s *shareGroup, chosen grouplog.ShareTopics, finish func(*coord.Turn, map[assignor.TopicID]*kerr.Error), failed func(code int16)) {
 	if len(chosen) == 0 {
 		finish(t, nil)
 		return
@@ -203,14 +203,14 @@ func (m *Machine) deleteShareState(t *coord.Turn, s *shareGroup, chosen sharelog
 	topics, count := maps.Clone(s.topics), partitionCount(m.image())
 	for _, id := range chosen.Sorted() {
 		// An interrupted deletion may have left state in any partition. The image may lag behind the lists.
-		partitions := sharelog.Union(chosen[id].Initializing, chosen[id].Initialized)
+		partitions := grouplog.Union(chosen[id].Initializing, chosen[id].Initialized)
 		for p := range count(id) {
 			partitions = append(partitions, p)
 		}
-		for _, p := range sharelog.Union(partitions, nil) {
+		for _, p := range grouplog.Union(partitions, nil) {
 			calls = append(calls, stateCall{topic: id, partition: p, delete: true})
 		}
-		topics[id] = sharelog.Topic{Name: chosen[id].Name, Deleting: true}
+		topics[id] = grouplog.ShareTopic{Name: chosen[id].Name, Deleting: true}
 	}
 	if err := m.recordTopics(t, s, topics); err != nil {
 		failed(err.code)
@@ -219,7 +219,7 @@ func (m *Machine) deleteShareState(t *coord.Turn, s *shareGroup, chosen sharelog
 	m.changeState(t, s, calls, func(t *coord.Turn) {
 		failures := topicErrors(calls)
 		left := maps.Clone(s.topics)
-		maps.DeleteFunc(left, func(id assignor.TopicID, _ sharelog.Topic) bool {
+		maps.DeleteFunc(left, func(id assignor.TopicID, _ grouplog.ShareTopic) bool {
 			_, deleted := chosen[id]
 			return deleted && failures[id] == nil
 		})

@@ -256,7 +256,7 @@ func (w *shareWorld) checkEnd() {
 		s, _ := lookup[*shareGroup](w.steps.Machine, "g")
 		all := []any{s.epochs, s.names, s.targets, s.topics}
 		for _, id := range s.memberIDs() {
-			all = append(all, id, s.members[id].Member, s.members[id].Current)
+			all = append(all, id, s.members[id].ShareMember, s.members[id].ShareCurrent)
 		}
 		return all
 	}

@@ -9,7 +9,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/sharelog"
+	"kaas/coord/group/grouplog"
 	"kaas/coord/share"
 	"kaas/meta"
 
@@ -264,7 +264,7 @@ func (s *shareGroup) uninitialized(image *meta.Image) (calls []stateCall) {
 // resumeDeletion reports whether a topic of the calls has an interrupted deletion. It then completes that
 // first, because the new state must not inherit from the old.
 func (m *Machine) resumeDeletion(t *coord.Turn, s *shareGroup, calls []stateCall, finish func(*coord.Turn), failed func(code int16)) bool {
-	deleting := sharelog.Topics{}
+	deleting := grouplog.ShareTopics{}
 	for _, call := range calls {
 		if topic := s.topics[call.topic]; topic.Deleting {
 			deleting[call.topic] = topic
@@ -290,12 +290,12 @@ func (m *Machine) recordInitializing(t *coord.Turn, s *shareGroup, image *meta.I
 		return !call.delete && call.startOffset == share.NoOffset && contains(topics[call.topic].Initialized, call.partition)
 	})
 	for id, partitions := range callsByTopic(changes) {
-		topics[id] = sharelog.Topic{Name: image.TopicByID(id).Name, Initializing: sharelog.Union(topics[id].Initializing, partitions), Initialized: topics[id].Initialized}
+		topics[id] = grouplog.ShareTopic{Name: image.TopicByID(id).Name, Initializing: grouplog.Union(topics[id].Initializing, partitions), Initialized: topics[id].Initialized}
 	}
 	return m.recordTopics(t, s, topics)
 }
 
-func (m *Machine) recordTopics(t *coord.Turn, s *shareGroup, topics sharelog.Topics) *refusal {
+func (m *Machine) recordTopics(t *coord.Turn, s *shareGroup, topics grouplog.ShareTopics) *refusal {
 	if bytes.Equal(topics.Encode(), s.topics.Encode()) {
 		return nil
 	}
@@ -309,7 +309,7 @@ func (m *Machine) recordInitialized(t *coord.Turn, s *shareGroup, calls []stateC
 	for id, partitions := range succeeded {
 		if topic, ok := topics[id]; ok { // else it was deleted meanwhile
 			slices.Sort(partitions)
-			topic.Initialized = sharelog.Union(topic.Initialized, partitions)
+			topic.Initialized = grouplog.Union(topic.Initialized, partitions)
 			topic.Initializing = slices.DeleteFunc(slices.Clone(topic.Initializing), func(p int32) bool { return contains(partitions, p) })
 			topics[id] = topic
 		}
@@ -325,7 +325,7 @@ func (g *group) dropShareTopics(deleted func(name string, id [16]byte) bool) []c
 		return nil
 	}
 	topics := maps.Clone(s.topics)
-	maps.DeleteFunc(topics, func(id assignor.TopicID, topic sharelog.Topic) bool { return deleted(topic.Name, id) })
+	maps.DeleteFunc(topics, func(id assignor.TopicID, topic grouplog.ShareTopic) bool { return deleted(topic.Name, id) })
 	if len(topics) == len(s.topics) {
 		return nil
 	}

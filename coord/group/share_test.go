@@ -9,8 +9,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/coord/group/consumerlog"
-	"kaas/coord/group/sharelog"
+	"kaas/coord/group/grouplog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -114,9 +113,9 @@ func TestKafkasShareLog(t *testing.T) {
 	if !seen["3/3 a:3 has 2"] || !seen["4/4 a:4 has 1 b:4 has 1"] || !seen["6/6"] || s.steps.Machine.Groups() != 0 {
 		t.Errorf("%d groups at the end, after %v", s.steps.Machine.Groups(), seen)
 	}
-	kinds := map[sharelog.Kind]bool{}
+	kinds := map[grouplog.Kind]bool{}
 	err = s.log.Records(0, func(offset int64, key, value []byte) {
-		k, err := sharelog.ReadKey(key)
+		k, err := grouplog.ReadKey(key)
 		if err != nil || !bytes.Equal(k.Encode(), key) {
 			t.Errorf("key at %d: %+v, %v", offset, k, err)
 		}
@@ -139,25 +138,25 @@ func TestKafkasShareLog(t *testing.T) {
 }
 
 // encodeShareAgain ignores errors, because they show as other bytes.
-func encodeShareAgain(kind sharelog.Kind, value []byte) []byte {
+func encodeShareAgain(kind grouplog.Kind, value []byte) []byte {
 	switch kind {
-	case sharelog.KindGroup:
-		v, _ := sharelog.ReadGroup(value)
+	case grouplog.KindShareGroup:
+		v, _ := grouplog.ReadShareGroup(value)
 		return v.Encode()
-	case sharelog.KindMember:
-		v, _ := sharelog.ReadMember(value)
+	case grouplog.KindShareMember:
+		v, _ := grouplog.ReadShareMember(value)
 		return v.Encode()
-	case sharelog.KindTarget:
-		v, _ := consumerlog.ReadTarget(value)
+	case grouplog.KindShareTarget:
+		v, _ := grouplog.ReadTarget(value)
 		return v.Append(nil)
-	case sharelog.KindTargetMember:
-		v, _ := consumerlog.ReadTargetMember(value)
+	case grouplog.KindShareTargetMember:
+		v, _ := grouplog.ReadTargetMember(value)
 		return targetValue(ownedFrom(v, 0).plain())
-	case sharelog.KindCurrent:
-		v, _ := sharelog.ReadCurrent(value)
+	case grouplog.KindShareCurrent:
+		v, _ := grouplog.ReadShareCurrent(value)
 		return v.Encode()
 	}
-	v, _ := sharelog.ReadTopics(value)
+	v, _ := grouplog.ReadShareTopics(value)
 	return v.Encode()
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"kaas/coord"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -27,13 +27,13 @@ type streamsGroup struct {
 	// Only Replay changes these fields.
 	epochs
 	validatedTopology int32
-	assignmentConfigs []streamslog.Pair
+	assignmentConfigs []grouplog.Pair
 	topology          *streamsTopology // nil until its record is replayed
 	members           map[string]*streamsMember
 	static            map[string]string // member id by group.instance.id
-	targets           map[string]streamslog.Tasks
+	targets           map[string]grouplog.Tasks
 	// holders has every task that a member has assigned or has not yet released.
-	holders map[streamslog.TaskID][]taskHolder
+	holders map[grouplog.TaskID][]taskHolder
 
 	// initialDelay runs from the first join of an empty group and holds the assignment back.
 	initialDelay coord.Timer
@@ -44,14 +44,14 @@ type streamsGroup struct {
 
 type taskHolder struct {
 	member   *streamsMember
-	role     streamslog.Role
+	role     grouplog.Role
 	revoking bool
 }
 
 type streamsMember struct {
 	id       string
-	metadata streamslog.Member
-	streamslog.Current
+	metadata grouplog.StreamsMember
+	grouplog.StreamsCurrent
 
 	// The offsets that the member reported last. The slices are immutable.
 	offsets, endOffsets []kmsg.TaskOffset
@@ -62,16 +62,16 @@ type streamsMember struct {
 
 func newStreamsGroup(of *group) *streamsGroup {
 	return &streamsGroup{
-		group: of, epochs: epochs{epoch: newStreamsEpoch, assignmentEpoch: newStreamsEpoch}, validatedTopology: streamslog.NoTopology,
-		members: map[string]*streamsMember{}, static: map[string]string{}, targets: map[string]streamslog.Tasks{},
-		holders: map[streamslog.TaskID][]taskHolder{},
+		group: of, epochs: epochs{epoch: newStreamsEpoch, assignmentEpoch: newStreamsEpoch}, validatedTopology: grouplog.NoTopology,
+		members: map[string]*streamsMember{}, static: map[string]string{}, targets: map[string]grouplog.Tasks{},
+		holders: map[grouplog.TaskID][]taskHolder{},
 	}
 }
 
 func newStreamsMember(id string) *streamsMember {
 	return &streamsMember{
-		id: id, metadata: streamslog.Member{RebalanceTimeoutMs: -1, TopologyEpoch: streamslog.NoTopology},
-		Current: streamslog.Current{State: streamslog.Stable},
+		id: id, metadata: grouplog.StreamsMember{RebalanceTimeoutMs: -1, TopologyEpoch: grouplog.NoTopology},
+		StreamsCurrent: grouplog.StreamsCurrent{State: grouplog.StreamsStable},
 	}
 }
 
@@ -105,7 +105,7 @@ func (s *streamsGroup) state() string {
 }
 
 func (s *streamsGroup) reconciled(mem *streamsMember) bool {
-	return mem.State == streamslog.Stable && mem.Epoch == s.assignmentEpoch
+	return mem.State == grouplog.StreamsStable && mem.Epoch == s.assignmentEpoch
 }
 
 // ordered lists the members by id.
@@ -171,8 +171,8 @@ func (s *streamsGroup) dropLate(m *Machine, t *coord.Turn, mem *streamsMember, r
 
 // remove takes a member out and raises the group epoch.
 func (s *streamsGroup) remove(m *Machine, t *coord.Turn, mem *streamsMember) *refusal {
-	next := streamslog.Group{Epoch: s.epoch + 1, MetadataHash: s.metadataHash, ValidatedTopology: s.validatedTopology, Configs: s.assignmentConfigs}
-	records := append(s.memberTombstones(mem.id), s.record(streamslog.KindGroup, "", next.Encode()))
+	next := grouplog.StreamsGroup{Epoch: s.epoch + 1, MetadataHash: s.metadataHash, ValidatedTopology: s.validatedTopology, Configs: s.assignmentConfigs}
+	records := append(s.memberTombstones(mem.id), s.record(grouplog.KindStreamsGroup, "", next.Encode()))
 	if len(s.members) == 1 {
 		// Nobody is left to assign to. Without a time, the next member does not wait for the interval.
 		records = append(records, s.targetRecord(next.Epoch, 0))

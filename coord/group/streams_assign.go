@@ -5,7 +5,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -19,13 +19,13 @@ type streamsAssignment struct {
 	standbys      int
 	subtopologies []assignor.Subtopology
 	members       []assignee
-	targets       []streamslog.Tasks // in the order of members
+	targets       []grouplog.Tasks // in the order of members
 }
 
 // assignee is what the assignor needs of a member.
 type assignee struct {
 	id, process string
-	assigned    streamslog.Tasks
+	assigned    grouplog.Tasks
 	offsets     []kmsg.TaskOffset
 }
 
@@ -89,7 +89,7 @@ func (a *streamsAssignment) compute() {
 		mem := &a.members[i]
 		members[i] = assignor.TaskMember{
 			ID: mem.id, Process: mem.process, Offsets: map[string]map[int32]int64{},
-			Active: assignorTasks(mem.assigned, streamslog.Active), Standby: assignorTasks(mem.assigned, streamslog.Standby),
+			Active: assignorTasks(mem.assigned, grouplog.Active), Standby: assignorTasks(mem.assigned, grouplog.Standby),
 		}
 		for _, o := range mem.offsets {
 			if members[i].Offsets[o.SubtopologyID] == nil {
@@ -99,11 +99,11 @@ func (a *streamsAssignment) compute() {
 		}
 	}
 	for _, result := range assignor.Sticky(members, a.subtopologies, a.standbys) {
-		var target streamslog.Tasks
+		var target grouplog.Tasks
 		for i, tasks := range []assignor.Tasks{result.Active, result.Standby} {
 			for subtopology, partitions := range tasks {
 				for _, p := range partitions {
-					target = append(target, streamslog.Task{TaskID: streamslog.TaskID{Subtopology: subtopology, Partition: p}, Role: streamslog.Roles[i]})
+					target = append(target, grouplog.Task{TaskID: grouplog.TaskID{Subtopology: subtopology, Partition: p}, Role: grouplog.Roles[i]})
 				}
 			}
 		}
@@ -111,7 +111,7 @@ func (a *streamsAssignment) compute() {
 	}
 }
 
-func assignorTasks(tasks streamslog.Tasks, role streamslog.Role) assignor.Tasks {
+func assignorTasks(tasks grouplog.Tasks, role grouplog.Role) assignor.Tasks {
 	bySubtopology := assignor.Tasks{}
 	for _, ids := range tasks.List(role) {
 		bySubtopology[ids.SubtopologyID] = ids.Partitions
@@ -125,7 +125,7 @@ func (s *streamsGroup) adopt(m *Machine, t *coord.Turn, a *streamsAssignment) *r
 	var growthBytes int64
 	for i, target := range a.targets {
 		if id := a.members[i].id; s.members[id] != nil && !target.Same(s.targets[id]) {
-			records = append(records, s.record(streamslog.KindTargetMember, id, streamslog.EncodeTargetMember(target)))
+			records = append(records, s.record(grouplog.KindStreamsTargetMember, id, grouplog.EncodeTargetTasks(target)))
 			growthBytes += tasksBytes(target) - tasksBytes(s.targets[id])
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 )
 
 // StreamsConfig holds the broker's keys group.streams.*. A group overrides them with its keys streams.*.
@@ -54,10 +54,10 @@ func (c *Config) streamsOf(groupID string) StreamsConfig {
 }
 
 // assignmentConfigs are the values whose change raises the group epoch, as its record has them.
-func (s *StreamsConfig) assignmentConfigs() []streamslog.Pair {
-	pairs := []streamslog.Pair{{Key: "num.standby.replicas", Value: strconv.Itoa(int(s.StandbyReplicas))}}
+func (s *StreamsConfig) assignmentConfigs() []grouplog.Pair {
+	pairs := []grouplog.Pair{{Key: "num.standby.replicas", Value: strconv.Itoa(int(s.StandbyReplicas))}}
 	if len(s.RackAwareTags) > 0 {
-		pairs = append(pairs, streamslog.Pair{Key: "rack.aware.assignment.tags", Value: strings.Join(s.RackAwareTags, ",")})
+		pairs = append(pairs, grouplog.Pair{Key: "rack.aware.assignment.tags", Value: strings.Join(s.RackAwareTags, ",")})
 	}
 	return pairs
 }

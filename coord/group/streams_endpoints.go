@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -58,7 +58,7 @@ func (s *streamsGroup) endpointList() []endpointPartitions {
 		entry.UserEndpoint = kmsg.Endpoint{Host: mem.metadata.Endpoint.Host, Port: mem.metadata.Endpoint.Port}
 		active, standby, warmup := taskLists(mem.Assigned)
 		entry.ActivePartitions = s.topology.partitionsReadBy(active)
-		for _, topic := range s.topology.partitionsReadBy(streamslog.FromLists(append(standby, warmup...)).List(streamslog.Active)) {
+		for _, topic := range s.topology.partitionsReadBy(grouplog.TasksFromLists(append(standby, warmup...)).List(grouplog.Active)) {
 			entry.StandbyPartitions = append(entry.StandbyPartitions, standbyPartitions(topic))
 		}
 	}

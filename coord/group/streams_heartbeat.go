@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"kaas/coord"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -102,8 +102,8 @@ func (m *Machine) streamsBeat(t *coord.Turn, r *streamsRequest, response *kmsg.S
 	return s.topology.configured.Missing, nil
 }
 
-func taskLists(tasks streamslog.Tasks) (active, standby, warmup []kmsg.TaskIDs) {
-	return tasks.List(streamslog.Active), tasks.List(streamslog.Standby), tasks.List(streamslog.Warmup)
+func taskLists(tasks grouplog.Tasks) (active, standby, warmup []kmsg.TaskIDs) {
+	return tasks.List(grouplog.Active), tasks.List(grouplog.Standby), tasks.List(grouplog.Warmup)
 }
 
 // groupForStreams finds the group. A join of a new group, or of an empty classic one, gets a stand-in
@@ -188,14 +188,14 @@ func (s *streamsGroup) recordChanges(m *Machine, t *coord.Turn, r *streamsReques
 	}
 	records, reassign := s.memberRecords(r, known)
 	if s.topology == nil {
-		records = append(records, s.record(streamslog.KindTopology, "", streamslog.EncodeTopology(r.Topology)))
+		records = append(records, s.record(grouplog.KindStreamsTopology, "", grouplog.EncodeTopology(r.Topology)))
 	}
-	next := streamslog.Group{Epoch: s.epoch + 1, MetadataHash: topology.hash, ValidatedTopology: streamslog.NoTopology, Configs: config.assignmentConfigs()}
+	next := grouplog.StreamsGroup{Epoch: s.epoch + 1, MetadataHash: topology.hash, ValidatedTopology: grouplog.NoTopology, Configs: config.assignmentConfigs()}
 	if topology.ready() {
 		next.ValidatedTopology = topology.Epoch
 	}
 	if reassign || next.MetadataHash != s.metadataHash || next.ValidatedTopology != s.validatedTopology || !slices.Equal(next.Configs, s.assignmentConfigs) {
-		records = append(records, s.record(streamslog.KindGroup, "", next.Encode()))
+		records = append(records, s.record(grouplog.KindStreamsGroup, "", next.Encode()))
 	}
 	if len(records) == 0 {
 		return s, nil
@@ -247,7 +247,7 @@ func (s *streamsGroup) memberRecords(r *streamsRequest, known *streamsMember) (r
 	reassign = changed && (r.InstanceID == nil || !metadata.AssignsAlike(&known.metadata))
 	if !r.joins() || s.holderOf(r.InstanceID) == nil {
 		if changed {
-			records = append(records, s.record(streamslog.KindMember, r.MemberID, metadata.Encode()))
+			records = append(records, s.record(grouplog.KindStreamsMember, r.MemberID, metadata.Encode()))
 		}
 		return records, reassign
 	}
@@ -255,12 +255,12 @@ func (s *streamsGroup) memberRecords(r *streamsRequest, known *streamsMember) (r
 		records = s.memberTombstones(known.id)
 		reassign = reassign || s.members[r.MemberID] != nil // its own target is overwritten
 	}
-	current := known.Current
+	current := known.StreamsCurrent
 	current.Epoch, current.PreviousEpoch = 0, 0
 	return append(records,
-		s.record(streamslog.KindMember, r.MemberID, metadata.Encode()),
-		s.record(streamslog.KindTargetMember, r.MemberID, streamslog.EncodeTargetMember(s.targets[known.id])),
-		s.record(streamslog.KindCurrent, r.MemberID, current.Encode()),
+		s.record(grouplog.KindStreamsMember, r.MemberID, metadata.Encode()),
+		s.record(grouplog.KindStreamsTargetMember, r.MemberID, grouplog.EncodeTargetTasks(s.targets[known.id])),
+		s.record(grouplog.KindStreamsCurrent, r.MemberID, current.Encode()),
 	), reassign
 }
 
@@ -313,7 +313,7 @@ func (s *streamsGroup) addStatus(response *kmsg.StreamsGroupHeartbeatResponse, m
 	}
 	var absent []string
 	for _, key := range config.RackAwareTags {
-		if !slices.ContainsFunc(mem.metadata.Tags, func(tag streamslog.Pair) bool { return tag.Key == key }) {
+		if !slices.ContainsFunc(mem.metadata.Tags, func(tag grouplog.Pair) bool { return tag.Key == key }) {
 			absent = append(absent, "client.tag."+key)
 		}
 	}
@@ -340,7 +340,7 @@ func (m *Machine) streamsLeave(t *coord.Turn, r *streamsRequest) *refusal {
 		return s.remove(m, t, mem)
 	}
 	// A static member keeps its tasks for a successor until its session ends. The successor starts at epoch 0.
-	away := streamslog.Current{Epoch: epochStaticLeave, PreviousEpoch: mem.PreviousEpoch, State: mem.State, Assigned: slices.Clone(mem.Assigned)}
+	away := grouplog.StreamsCurrent{Epoch: epochStaticLeave, PreviousEpoch: mem.PreviousEpoch, State: mem.State, Assigned: slices.Clone(mem.Assigned)}
 	for i := range away.Assigned {
 		away.Assigned[i].Epoch = 0
 	}

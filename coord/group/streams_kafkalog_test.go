@@ -10,7 +10,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 )
 
 // kafkaStreamsLog is what Apache Kafka 4.4 wrote for the group app: a member joins before the internal
@@ -101,34 +101,34 @@ func TestClassicGroupAfterSkippedStreamsRecords(t *testing.T) {
 }
 
 // encodedAgain decodes a value and encodes it.
-func encodedAgain(kind streamslog.Kind, value []byte) ([]byte, error) {
+func encodedAgain(kind grouplog.Kind, value []byte) ([]byte, error) {
 	switch kind {
-	case streamslog.KindGroup:
-		v, err := streamslog.ReadGroup(value)
+	case grouplog.KindStreamsGroup:
+		v, err := grouplog.ReadStreamsGroup(value)
 		return v.Encode(), err
-	case streamslog.KindMember:
-		v, err := streamslog.ReadMember(value)
+	case grouplog.KindStreamsMember:
+		v, err := grouplog.ReadStreamsMember(value)
 		return v.Encode(), err
-	case streamslog.KindTargetMember:
-		v, err := streamslog.ReadTargetMember(value)
-		return streamslog.EncodeTargetMember(v), err
-	case streamslog.KindCurrent:
-		v, err := streamslog.ReadCurrent(value)
+	case grouplog.KindStreamsTargetMember:
+		v, err := grouplog.ReadTargetTasks(value)
+		return grouplog.EncodeTargetTasks(v), err
+	case grouplog.KindStreamsCurrent:
+		v, err := grouplog.ReadStreamsCurrent(value)
 		return v.Encode(), err
-	case streamslog.KindTopology:
-		v, err := streamslog.ReadTopology(value)
-		return streamslog.EncodeTopology(v), err
+	case grouplog.KindStreamsTopology:
+		v, err := grouplog.ReadTopology(value)
+		return grouplog.EncodeTopology(v), err
 	}
 	s := newStreamsGroup(&group{})
-	apply, err := new(Machine).decodeStreams(streamslog.Key{Kind: streamslog.KindTarget}, value)
+	apply, err := new(Machine).decodeStreams(grouplog.Key{Kind: grouplog.KindStreamsTarget}, value)
 	apply(s)
 	return s.targetRecord(s.assignmentEpoch, s.assignmentMs).Value, err
 }
 
-func kafkasStreamsValues(tb testing.TB, visit func(kind streamslog.Kind, value []byte)) {
+func kafkasStreamsValues(tb testing.TB, visit func(kind grouplog.Kind, value []byte)) {
 	err := appendKafkasBatches(tb, func(*coordtest.Log) {}).Records(0, func(_ int64, key, value []byte) {
-		k, err := streamslog.ReadKey(key)
-		if err != nil || !bytes.Equal(k.Append(nil), key) {
+		k, err := grouplog.ReadKey(key)
+		if err != nil || !bytes.Equal(k.Encode(), key) {
 			tb.Errorf("key %x is read as %+v: %v", key, k, err)
 		}
 		if value != nil {
@@ -142,8 +142,8 @@ func kafkasStreamsValues(tb testing.TB, visit func(kind streamslog.Kind, value [
 
 func TestStreamsRecordsHaveKafkasBytes(t *testing.T) {
 	t.Parallel()
-	kinds := map[streamslog.Kind]bool{}
-	kafkasStreamsValues(t, func(kind streamslog.Kind, value []byte) {
+	kinds := map[grouplog.Kind]bool{}
+	kafkasStreamsValues(t, func(kind grouplog.Kind, value []byte) {
 		kinds[kind] = true
 		if again, err := encodedAgain(kind, value); err != nil || !bytes.Equal(again, value) {
 			t.Errorf("kind %d: Kafka wrote %x, and we write %x: %v", kind, value, again, err)
@@ -161,12 +161,12 @@ func TestStreamsRecordsHaveKafkasBytes(t *testing.T) {
 
 // Whatever one record of a group holds, the shard loads and answers the group's members.
 func FuzzStreamsRecord(f *testing.F) {
-	kafkasStreamsValues(f, func(kind streamslog.Kind, value []byte) { f.Add(uint8(kind), value) })
+	kafkasStreamsValues(f, func(kind grouplog.Kind, value []byte) { f.Add(uint8(kind), value) })
 	f.Fuzz(func(t *testing.T, kind uint8, value []byte) {
 		s := newScript(t)
 		s.block("streams-config delay=0 interval=0\ntopics t=2\nstreams app a 0\nstreams app b 0")
-		record := coord.Record{Key: streamslog.Key{Kind: streamslog.Kind(kind), Group: "app", Member: "a"}.Append(nil), Value: value}
-		if !streamslog.Kind(kind).Known() || NewMachine(&s.config).Replay(&record) != nil {
+		record := coord.Record{Key: grouplog.Key{Kind: grouplog.Kind(kind), Group: "app", Item: "a"}.Encode(), Value: value}
+		if !grouplog.Kind(kind).IsStreams() || NewMachine(&s.config).Replay(&record) != nil {
 			return
 		}
 		s.turn(func(_ *Machine, turn *coord.Turn) {

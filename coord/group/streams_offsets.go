@@ -2,7 +2,7 @@ package group
 
 import (
 	"kaas/coord"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -58,10 +58,10 @@ func (s *streamsGroup) ownedSince(mem *streamsMember, epoch int32, topic string,
 	if !s.subscribesTo(topic) {
 		return false
 	}
-	id := streamslog.TaskID{Subtopology: s.topology.readers[topic], Partition: partition}
-	task, ok := mem.Assigned.Find(streamslog.Active, id)
+	id := grouplog.TaskID{Subtopology: s.topology.readers[topic], Partition: partition}
+	task, ok := mem.Assigned.Find(grouplog.Active, id)
 	if !ok {
-		task, ok = mem.Revoking.Find(streamslog.Active, id)
+		task, ok = mem.Revoking.Find(grouplog.Active, id)
 	}
 	return ok && epoch >= task.Epoch
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"kaas/coord"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 )
 
 // reconcile moves the member one step towards its target.
@@ -13,14 +13,14 @@ func (s *streamsGroup) reconcile(m *Machine, t *coord.Turn, mem *streamsMember, 
 		return nil
 	}
 	next := s.nextStep(mem, r)
-	if next.Equal(&mem.Current) {
+	if next.Equal(&mem.StreamsCurrent) {
 		return nil
 	}
 	return s.recordCurrent(m, t, mem, &next)
 }
 
-func (s *streamsGroup) recordCurrent(m *Machine, t *coord.Turn, mem *streamsMember, next *streamslog.Current) *refusal {
-	if err := m.emit(t, s.id, s.record(streamslog.KindCurrent, mem.id, next.Encode())); err != nil {
+func (s *streamsGroup) recordCurrent(m *Machine, t *coord.Turn, mem *streamsMember, next *grouplog.StreamsCurrent) *refusal {
+	if err := m.emit(t, s.id, s.record(grouplog.KindStreamsCurrent, mem.id, next.Encode())); err != nil {
 		return err
 	}
 	mem.watchRevocation(t)
@@ -29,70 +29,70 @@ func (s *streamsGroup) recordCurrent(m *Machine, t *coord.Turn, mem *streamsMemb
 
 // nextStep has the member give up what the target takes from it. Only then does it enter the target's
 // epoch and get the tasks that are free.
-func (s *streamsGroup) nextStep(mem *streamsMember, r *streamsRequest) streamslog.Current {
+func (s *streamsGroup) nextStep(mem *streamsMember, r *streamsRequest) grouplog.StreamsCurrent {
 	target := s.targets[mem.id]
 	kept, revoking := s.keepOrRevoke(mem, target)
 	if len(revoking) > 0 && r.mayOwn(revoking) {
-		next := streamslog.Current{Epoch: mem.Epoch, PreviousEpoch: mem.Epoch, State: streamslog.Unrevoked, Assigned: kept, Revoking: revoking}
-		if mem.State == streamslog.Unrevoked {
+		next := grouplog.StreamsCurrent{Epoch: mem.Epoch, PreviousEpoch: mem.Epoch, State: grouplog.StreamsUnrevoked, Assigned: kept, Revoking: revoking}
+		if mem.State == grouplog.StreamsUnrevoked {
 			next.Epoch = min(mem.Epoch+1, s.assignmentEpoch) // as in Kafka, each revocation has its own epoch
 		}
 		return next
 	}
-	next := streamslog.Current{Epoch: s.assignmentEpoch, PreviousEpoch: mem.Epoch, State: streamslog.Stable}
-	var granted streamslog.Tasks
+	next := grouplog.StreamsCurrent{Epoch: s.assignmentEpoch, PreviousEpoch: mem.Epoch, State: grouplog.StreamsStable}
+	var granted grouplog.Tasks
 	for _, task := range target {
 		switch {
 		case kept.Has(task):
 		case !s.free(mem, task):
-			next.State = streamslog.Unreleased
+			next.State = grouplog.StreamsUnreleased
 		default:
-			if task.Role == streamslog.Active {
+			if task.Role == grouplog.Active {
 				task.Epoch = s.assignmentEpoch
 			}
 			granted = append(granted, task)
 		}
 	}
-	promoted := func(task streamslog.Task) bool { return granted.Has(inRole(task, streamslog.Active)) }
+	promoted := func(task grouplog.Task) bool { return granted.Has(inRole(task, grouplog.Active)) }
 	next.Assigned = append(slices.DeleteFunc(kept, promoted), granted...).Sort()
 	return next
 }
 
 // keepOrRevoke splits the member's tasks. A task that only changes its role stays open on the member,
 // so that its state need not be restored again.
-func (s *streamsGroup) keepOrRevoke(mem *streamsMember, target streamslog.Tasks) (kept, revoking streamslog.Tasks) {
+func (s *streamsGroup) keepOrRevoke(mem *streamsMember, target grouplog.Tasks) (kept, revoking grouplog.Tasks) {
 	for _, task := range mem.Assigned {
 		// A replica that is to become active stays a replica until the active task is free.
-		if target.Has(task) || target.Has(inRole(task, streamslog.Active)) {
+		if target.Has(task) || target.Has(inRole(task, grouplog.Active)) {
 			kept = append(kept, task)
 			continue
 		}
-		replica := inRole(task, streamslog.Standby)
-		if task.Role == streamslog.Standby {
-			replica.Role = streamslog.Warmup
+		replica := inRole(task, grouplog.Standby)
+		if task.Role == grouplog.Standby {
+			replica.Role = grouplog.Warmup
 		}
 		converts := target.Has(replica) && s.free(mem, replica)
 		if converts {
 			kept = append(kept, replica)
 		}
-		if !converts || task.Role == streamslog.Active {
+		if !converts || task.Role == grouplog.Active {
 			revoking = append(revoking, task)
 		}
 	}
 	return kept.Sort(), revoking
 }
 
-func inRole(task streamslog.Task, role streamslog.Role) streamslog.Task {
-	return streamslog.Task{TaskID: task.TaskID, Role: role}
+func inRole(task grouplog.Task, role grouplog.Role) grouplog.Task {
+	return grouplog.Task{TaskID: task.TaskID, Role: role}
 }
 
 // free reports whether the member may be given the task. An active task has one holder in the group.
 // A task in any role has one holder in a process, because its threads share the state directory.
-func (s *streamsGroup) free(mem *streamsMember, task streamslog.Task) bool {
+func (s *streamsGroup) free(mem *streamsMember, task grouplog.Task) bool {
 	return !slices.ContainsFunc(s.holders[task.TaskID], func(h taskHolder) bool {
 		if h.member == mem && !h.revoking {
 			return false
 		}
-		return h.role == streamslog.Active && task.Role == streamslog.Active || h.member.metadata.ProcessID == mem.metadata.ProcessID
+		return h.role == grouplog.Active && task.Role == grouplog.Active || h.member.metadata.ProcessID == mem.metadata.ProcessID
 	})
 }

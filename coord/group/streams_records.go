@@ -1,27 +1,25 @@
 package group
 
 import (
-	"fmt"
 	"slices"
 
 	"kaas/coord"
-	"kaas/coord/group/consumerlog"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 )
 
 // record is a record of the group. A nil value makes a tombstone.
-func (s *streamsGroup) record(kind streamslog.Kind, memberID string, value []byte) coord.Record {
-	return coord.Record{Key: streamslog.Key{Kind: kind, Group: s.id, Member: memberID}.Append(nil), Value: value}
+func (s *streamsGroup) record(kind grouplog.Kind, memberID string, value []byte) coord.Record {
+	return coord.Record{Key: grouplog.Key{Kind: kind, Group: s.id, Item: memberID}.Encode(), Value: value}
 }
 
 func (s *streamsGroup) targetRecord(epoch int32, wallMs int64) coord.Record {
-	v := consumerlog.Target{Epoch: epoch, TimestampMs: wallMs}
-	return s.record(streamslog.KindTarget, "", v.Append(nil))
+	v := grouplog.Target{Epoch: epoch, TimestampMs: wallMs}
+	return s.record(grouplog.KindStreamsTarget, "", v.Append(nil))
 }
 
 func (s *streamsGroup) memberTombstones(id string) []coord.Record {
 	return []coord.Record{
-		s.record(streamslog.KindCurrent, id, nil), s.record(streamslog.KindTargetMember, id, nil), s.record(streamslog.KindMember, id, nil),
+		s.record(grouplog.KindStreamsCurrent, id, nil), s.record(grouplog.KindStreamsTargetMember, id, nil), s.record(grouplog.KindStreamsMember, id, nil),
 	}
 }
 
@@ -30,79 +28,49 @@ func (s *streamsGroup) tombstones() (records []coord.Record) {
 	for _, mem := range s.ordered() {
 		records = append(records, s.memberTombstones(mem.id)...)
 	}
-	return append(records, s.record(streamslog.KindTarget, "", nil), s.record(streamslog.KindTopology, "", nil), s.record(streamslog.KindGroup, "", nil))
+	return append(records, s.record(grouplog.KindStreamsTarget, "", nil), s.record(grouplog.KindStreamsTopology, "", nil), s.record(grouplog.KindStreamsGroup, "", nil))
 }
 
-// replayStreams applies a record of a streams group. Any value makes the group, and a value that
-// cannot be read changes nothing.
-func (m *Machine) replayStreams(r *coord.Record) error {
-	key, err := streamslog.ReadKey(r.Key)
-	if err != nil {
-		return fmt.Errorf("group: %w", err)
-	}
-	if r.Value == nil {
-		if s, ok := lookup[*streamsGroup](m, key.Group); ok {
-			before := s.part(key)
-			s.forget(m, key)
-			s.replace(before, s.part(key))
-			s.changedIn = r.Batch
-			m.replayedRemoval(s.group)
-		}
-		return nil
-	}
-	apply, err := m.decodeStreams(key, r.Value)
-	if err != nil {
-		return fmt.Errorf("group: %w", err)
-	}
-	s := install(m, key.Group, newStreamsGroup)
-	s.changedIn = r.Batch
-	before := s.part(key)
-	apply(s)
-	s.replace(before, s.part(key))
-	s.recount()
-	return nil
-}
-
-func (m *Machine) decodeStreams(key streamslog.Key, value []byte) (apply func(*streamsGroup), _ error) {
+func (m *Machine) decodeStreams(key grouplog.Key, value []byte) (apply func(*streamsGroup), _ error) {
 	switch key.Kind {
-	case streamslog.KindGroup:
-		v, err := streamslog.ReadGroup(value)
+	case grouplog.KindStreamsGroup:
+		v, err := grouplog.ReadStreamsGroup(value)
 		return func(s *streamsGroup) {
 			s.epoch, s.metadataHash, s.validatedTopology, s.assignmentConfigs = v.Epoch, v.MetadataHash, v.ValidatedTopology, v.Configs
 		}, err
-	case streamslog.KindTopology:
-		v, err := streamslog.ReadTopology(value)
+	case grouplog.KindStreamsTopology:
+		v, err := grouplog.ReadTopology(value)
 		return func(s *streamsGroup) { s.topology = newStreamsTopology(v) }, err
-	case streamslog.KindMember:
-		v, err := streamslog.ReadMember(value)
-		return func(s *streamsGroup) { s.setMetadata(s.memberOrNew(m, key.Member), v) }, err
-	case streamslog.KindTarget:
-		v, err := consumerlog.ReadTarget(value)
+	case grouplog.KindStreamsMember:
+		v, err := grouplog.ReadStreamsMember(value)
+		return func(s *streamsGroup) { s.setMetadata(s.memberOrNew(m, key.Item), v) }, err
+	case grouplog.KindStreamsTarget:
+		v, err := grouplog.ReadTarget(value)
 		return func(s *streamsGroup) { s.assignmentEpoch, s.assignmentMs = v.Epoch, v.TimestampMs }, err
-	case streamslog.KindTargetMember:
-		v, err := streamslog.ReadTargetMember(value)
-		return func(s *streamsGroup) { s.targets[key.Member] = v }, err
+	case grouplog.KindStreamsTargetMember:
+		v, err := grouplog.ReadTargetTasks(value)
+		return func(s *streamsGroup) { s.targets[key.Item] = v }, err
 	default:
-		v, err := streamslog.ReadCurrent(value)
-		return func(s *streamsGroup) { s.setCurrent(s.memberOrNew(m, key.Member), v) }, err
+		v, err := grouplog.ReadStreamsCurrent(value)
+		return func(s *streamsGroup) { s.setCurrent(s.memberOrNew(m, key.Item), v) }, err
 	}
 }
 
 // forget applies a tombstone.
-func (s *streamsGroup) forget(m *Machine, key streamslog.Key) {
-	switch mem := s.members[key.Member]; {
-	case key.Kind == streamslog.KindGroup:
+func (m *Machine) forgetStreams(s *streamsGroup, key grouplog.Key) {
+	switch mem := s.members[key.Item]; {
+	case key.Kind == grouplog.KindStreamsGroup:
 		s.membership = m.newClassicGroup(s.group)
-	case key.Kind == streamslog.KindTopology:
+	case key.Kind == grouplog.KindStreamsTopology:
 		s.topology = nil
-	case key.Kind == streamslog.KindTarget:
+	case key.Kind == grouplog.KindStreamsTarget:
 		s.assignmentEpoch, s.assignmentMs = newStreamsEpoch, 0
-	case key.Kind == streamslog.KindTargetMember:
-		delete(s.targets, key.Member)
+	case key.Kind == grouplog.KindStreamsTargetMember:
+		delete(s.targets, key.Item)
 	case mem != nil:
-		s.setCurrent(mem, &streamslog.Current{State: streamslog.Stable})
-		if key.Kind == streamslog.KindMember {
-			s.setMetadata(mem, &streamslog.Member{})
+		s.setCurrent(mem, &grouplog.StreamsCurrent{State: grouplog.StreamsStable})
+		if key.Kind == grouplog.KindStreamsMember {
+			s.setMetadata(mem, &grouplog.StreamsMember{})
 			if delete(s.members, mem.id); len(s.members) == 0 {
 				s.shutdownBy = ""
 			}
@@ -128,7 +96,7 @@ func (s *streamsGroup) memberOrNew(m *Machine, id string) *streamsMember {
 	return mem
 }
 
-func (s *streamsGroup) setMetadata(mem *streamsMember, v *streamslog.Member) {
+func (s *streamsGroup) setMetadata(mem *streamsMember, v *grouplog.StreamsMember) {
 	if instance := orEmpty(mem.metadata.InstanceID); s.static[instance] == mem.id {
 		delete(s.static, instance)
 	}
@@ -143,7 +111,7 @@ func (s *streamsGroup) setMetadata(mem *streamsMember, v *streamslog.Member) {
 
 // setCurrent keeps holders up to date. A member touches only its own entries, so the order of the
 // members' records in a compacted log does not matter.
-func (s *streamsGroup) setCurrent(mem *streamsMember, v *streamslog.Current) {
+func (s *streamsGroup) setCurrent(mem *streamsMember, v *grouplog.StreamsCurrent) {
 	for _, task := range slices.Concat(mem.Assigned, mem.Revoking) {
 		if left := slices.DeleteFunc(s.holders[task.TaskID], func(h taskHolder) bool { return h.member == mem }); len(left) > 0 {
 			s.holders[task.TaskID] = left
@@ -154,7 +122,7 @@ func (s *streamsGroup) setCurrent(mem *streamsMember, v *streamslog.Current) {
 	for i, task := range slices.Concat(v.Assigned, v.Revoking) {
 		s.holders[task.TaskID] = append(s.holders[task.TaskID], taskHolder{mem, task.Role, i >= len(v.Assigned)})
 	}
-	if mem.Current = *v; mem.metadata.Endpoint != nil {
+	if mem.StreamsCurrent = *v; mem.metadata.Endpoint != nil {
 		s.endpoints.list = nil
 	}
 }

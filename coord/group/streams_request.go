@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 	"kaas/coord/group/topology"
 	"kaas/internal/limits"
 
@@ -34,8 +34,8 @@ type streamsRequest struct {
 	*kmsg.StreamsGroupHeartbeatRequest
 	client Client
 	// owned counts only if reportsTasks is true.
-	owned               streamslog.Tasks
-	tags                []streamslog.Pair
+	owned               grouplog.Tasks
+	tags                []grouplog.Pair
 	offsets, endOffsets []kmsg.TaskOffset
 }
 
@@ -44,13 +44,13 @@ func (r *streamsRequest) joins() bool { return r.MemberEpoch == epochJoin }
 func (r *streamsRequest) reportsTasks() bool { return r.ActiveTasks != nil }
 
 // mayOwn is false once the member has reported that it owns none of the tasks.
-func (r *streamsRequest) mayOwn(tasks streamslog.Tasks) bool {
+func (r *streamsRequest) mayOwn(tasks grouplog.Tasks) bool {
 	return !r.reportsTasks() || slices.ContainsFunc(tasks, r.owned.Has)
 }
 
 // ownsOnly is true if the member reports its tasks, and none beyond these.
-func (r *streamsRequest) ownsOnly(tasks streamslog.Tasks) bool {
-	return r.reportsTasks() && !slices.ContainsFunc(r.owned, func(task streamslog.Task) bool { return !tasks.Has(task) })
+func (r *streamsRequest) ownsOnly(tasks grouplog.Tasks) bool {
+	return r.reportsTasks() && !slices.ContainsFunc(r.owned, func(task grouplog.Task) bool { return !tasks.Has(task) })
 }
 
 // readStreamsRequest checks what does not depend on the group.
@@ -64,11 +64,11 @@ func readStreamsRequest(client Client, req *kmsg.StreamsGroupHeartbeatRequest) (
 	if err := checkOfferedTopology(req.Topology); err != nil {
 		return nil, err
 	}
-	r := &streamsRequest{StreamsGroupHeartbeatRequest: req, client: client, owned: streamslog.FromLists(req.ActiveTasks, req.StandbyTasks, req.WarmupTasks)}
+	r := &streamsRequest{StreamsGroupHeartbeatRequest: req, client: client, owned: grouplog.TasksFromLists(req.ActiveTasks, req.StandbyTasks, req.WarmupTasks)}
 	for _, tag := range req.ClientTags {
-		r.tags = append(r.tags, streamslog.Pair{Key: tag.Key, Value: tag.Value})
+		r.tags = append(r.tags, grouplog.Pair{Key: tag.Key, Value: tag.Value})
 	}
-	if !sortDistinct(r.tags, func(a, b streamslog.Pair) int { return strings.Compare(a.Key, b.Key) }) {
+	if !sortDistinct(r.tags, func(a, b grouplog.Pair) int { return strings.Compare(a.Key, b.Key) }) {
 		return nil, refuse(codeInvalidRequest, "the client tags have a key twice")
 	}
 	var err *refusal
@@ -147,8 +147,8 @@ func checkOfferedTopology(t *topology.Topology) *refusal {
 }
 
 func sortedTaskOffsets(reported []kmsg.TaskOffset) ([]kmsg.TaskOffset, *refusal) {
-	id := func(o kmsg.TaskOffset) streamslog.TaskID {
-		return streamslog.TaskID{Subtopology: o.SubtopologyID, Partition: o.Partition}
+	id := func(o kmsg.TaskOffset) grouplog.TaskID {
+		return grouplog.TaskID{Subtopology: o.SubtopologyID, Partition: o.Partition}
 	}
 	if !sortDistinct(reported, func(a, b kmsg.TaskOffset) int { return id(a).Compare(id(b)) }) {
 		return nil, refuse(codeInvalidRequest, "the task offsets have a task twice")
@@ -181,7 +181,7 @@ func sortDistinct[T any](list []T, compare func(a, b T) int) bool {
 }
 
 // metadataAfter returns a member's metadata with the fields that the heartbeat sets.
-func (r *streamsRequest) metadataAfter(v streamslog.Member) streamslog.Member {
+func (r *streamsRequest) metadataAfter(v grouplog.StreamsMember) grouplog.StreamsMember {
 	v.ClientID, v.ClientHost = r.client.ID, r.client.Host
 	if r.InstanceID != nil {
 		v.InstanceID = r.InstanceID
@@ -202,7 +202,7 @@ func (r *streamsRequest) metadataAfter(v streamslog.Member) streamslog.Member {
 		v.TopologyEpoch, v.Endpoint = r.Topology.Epoch, nil
 	}
 	if r.UserEndpoint != nil {
-		v.Endpoint = &streamslog.Endpoint{Host: r.UserEndpoint.Host, Port: r.UserEndpoint.Port}
+		v.Endpoint = &grouplog.Endpoint{Host: r.UserEndpoint.Host, Port: r.UserEndpoint.Port}
 	}
 	return v
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"kaas/coord"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 	"kaas/coord/group/topology"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -61,16 +61,16 @@ func streamsJoinRequest(groupID, memberID, process string, t *topology.Topology)
 	return req
 }
 
-func parseTasks(texts []string) (tasks streamslog.Tasks) {
+func parseTasks(texts []string) (tasks grouplog.Tasks) {
 	for _, text := range texts {
 		subtopology, partition, _ := strings.Cut(text[1:], "_")
-		id := streamslog.TaskID{Subtopology: subtopology, Partition: int32(scriptNumber(partition))}
-		tasks = append(tasks, streamslog.Task{TaskID: id, Role: streamslog.Role(strings.IndexByte("asw", text[0]))})
+		id := grouplog.TaskID{Subtopology: subtopology, Partition: int32(scriptNumber(partition))}
+		tasks = append(tasks, grouplog.Task{TaskID: id, Role: grouplog.Role(strings.IndexByte("asw", text[0]))})
 	}
 	return tasks.Sort()
 }
 
-func tasksText(tasks streamslog.Tasks) string {
+func tasksText(tasks grouplog.Tasks) string {
 	var parts []string
 	for _, task := range tasks {
 		text := fmt.Sprintf("%c%s_%d", "asw"[task.Role], task.Subtopology, task.Partition)
@@ -119,7 +119,7 @@ func streamsResponseText(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.T
 	}
 	text := fmt.Sprint("epoch=", r.MemberEpoch)
 	if r.ActiveTasks != nil {
-		text += " has " + tasksText(streamslog.FromLists(r.ActiveTasks, r.StandbyTasks, r.WarmupTasks))
+		text += " has " + tasksText(grouplog.TasksFromLists(r.ActiveTasks, r.StandbyTasks, r.WarmupTasks))
 	}
 	for _, status := range r.Status {
 		text += " " + []string{"stale-topology", "missing-source", "wrong-partitions", "missing-internal", "shutdown", "delayed", "missing-tags"}[status.StatusCode]
@@ -149,10 +149,10 @@ func streamsResponseText(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.T
 func (s *script) streamsTarget(w words) {
 	s.turn(func(m *Machine, t *coord.Turn) {
 		g, _ := lookup[*streamsGroup](m, w.arg(0))
-		next := streamslog.Group{Epoch: g.epoch + 1, MetadataHash: g.metadataHash, ValidatedTopology: g.validatedTopology, Configs: g.assignmentConfigs}
-		records := []coord.Record{g.record(streamslog.KindGroup, "", next.Encode()), g.targetRecord(next.Epoch, t.WallMs)}
+		next := grouplog.StreamsGroup{Epoch: g.epoch + 1, MetadataHash: g.metadataHash, ValidatedTopology: g.validatedTopology, Configs: g.assignmentConfigs}
+		records := []coord.Record{g.record(grouplog.KindStreamsGroup, "", next.Encode()), g.targetRecord(next.Epoch, t.WallMs)}
 		for _, id := range slices.Sorted(maps.Keys(w.named)) {
-			records = append(records, g.record(streamslog.KindTargetMember, id, streamslog.EncodeTargetMember(parseTasks(w.list(id)))))
+			records = append(records, g.record(grouplog.KindStreamsTargetMember, id, grouplog.EncodeTargetTasks(parseTasks(w.list(id)))))
 		}
 		if err := t.Emit(records...); err != nil {
 			s.t.Fatal(err)
@@ -173,7 +173,7 @@ func (s *script) streamsFetch(w words) {
 func (s *script) showStreams(w words) {
 	n := s.request()
 	tasks := func(a *kmsg.StreamsAssignment) string {
-		return tasksText(streamslog.FromLists(a.ActiveTasks, a.StandbyTasks, a.WarmupTasks))
+		return tasksText(grouplog.TasksFromLists(a.ActiveTasks, a.StandbyTasks, a.WarmupTasks))
 	}
 	s.turn(func(m *Machine, t *coord.Turn) {
 		m.DescribeStreamsGroup(t, w.arg(0), func(r *kmsg.StreamsGroupDescribeResponseGroup) {
@@ -204,19 +204,19 @@ func (s *script) showStreams(w words) {
 // streams-records prints the keys of the records that have come to the log since it was asked last.
 // With the argument skip it prints nothing.
 func (s *script) streamsRecords(w words) {
-	names := map[streamslog.Kind]string{
-		streamslog.KindGroup: "epoch", streamslog.KindMember: "member", streamslog.KindTarget: "assignment",
-		streamslog.KindTargetMember: "target", streamslog.KindCurrent: "current", streamslog.KindTopology: "topology",
+	names := map[grouplog.Kind]string{
+		grouplog.KindStreamsGroup: "epoch", grouplog.KindStreamsMember: "member", grouplog.KindStreamsTarget: "assignment",
+		grouplog.KindStreamsTargetMember: "target", grouplog.KindStreamsCurrent: "current", grouplog.KindStreamsTopology: "topology",
 	}
 	var texts []string
 	err := s.log.Records(s.seen, func(offset int64, key, value []byte) {
 		s.seen = offset + 1
-		if !streamslog.Kind(key[1]).Known() {
+		if !grouplog.Kind(key[1]).IsStreams() {
 			texts = append(texts, recordText(key, value))
 			return
 		}
-		k, _ := streamslog.ReadKey(key)
-		text := strings.TrimSpace(names[k.Kind] + " " + k.Member)
+		k, _ := grouplog.ReadKey(key)
+		text := strings.TrimSpace(names[k.Kind] + " " + k.Item)
 		if value == nil {
 			text += " tombstone"
 		}
@@ -234,7 +234,7 @@ func (s *script) streamsRecords(w words) {
 func streamsText(s *streamsGroup) string {
 	text := fmt.Sprintf(" streams %d/%d at %d hash %d valid %d %v %v", s.epoch, s.assignmentEpoch, s.assignmentMs, s.metadataHash, s.validatedTopology, s.assignmentConfigs, s.static)
 	if s.topology != nil {
-		text += fmt.Sprintf(" %x", streamslog.EncodeTopology(s.topology.Topology))
+		text += fmt.Sprintf(" %x", grouplog.EncodeTopology(s.topology.Topology))
 	}
 	for _, mem := range s.ordered() {
 		text += fmt.Sprintf("\n%s %d/%d state %d %s gives up %s wants %s %x", mem.id, mem.Epoch, mem.PreviousEpoch, mem.State,
@@ -251,7 +251,7 @@ func checkStreams(s *streamsGroup) error {
 	if s.recorded || s.assignmentEpoch > s.epoch {
 		return fail("it has a classic record, or an assignment from the future")
 	}
-	active, held, static := map[streamslog.TaskID]string{}, 0, 0
+	active, held, static := map[grouplog.TaskID]string{}, 0, 0
 	for id, mem := range s.members {
 		if !mem.session.Active() || mem.revocation.Active() != (len(mem.Revoking) > 0) || mem.Epoch > s.assignmentEpoch {
 			return fail("%s has wrong timers or a wrong epoch", id)
@@ -268,7 +268,7 @@ func checkStreams(s *streamsGroup) error {
 			if held++; !slices.Contains(s.holders[task.TaskID], taskHolder{mem, task.Role, i >= len(mem.Assigned)}) {
 				return fail("holders lacks %v of %s", task, id)
 			}
-			if task.Role != streamslog.Active {
+			if task.Role != grouplog.Active {
 				continue
 			}
 			if other, taken := active[task.TaskID]; taken {

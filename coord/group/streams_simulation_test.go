@@ -9,7 +9,7 @@ import (
 
 	"kaas/coord"
 	"kaas/coord/coordtest"
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 
@@ -97,7 +97,7 @@ func (s *streamsSimulation) run() {
 
 func (s *streamsSimulation) wantAllRunning(groupID string) {
 	g, _ := lookup[*streamsGroup](s.steps.Machine, groupID)
-	running := map[streamslog.Role]int{}
+	running := map[grouplog.Role]int{}
 	for _, c := range s.threads {
 		if c.group != groupID {
 			continue
@@ -112,7 +112,7 @@ func (s *streamsSimulation) wantAllRunning(groupID string) {
 			running[task.Role]++
 		}
 	}
-	if g.state() != consumerStable || running[streamslog.Active] != 10 || running[streamslog.Standby] != 5 {
+	if g.state() != consumerStable || running[grouplog.Active] != 10 || running[grouplog.Standby] != 5 {
 		s.fail("%s is %s and runs %v:%s", groupID, g.state(), running, streamsText(g))
 	}
 }
@@ -134,7 +134,7 @@ type simThread struct {
 	simConsumer
 	all           *streamsSimulation
 	process       string
-	tasks         streamslog.Tasks
+	tasks         grouplog.Tasks
 	reported      bool
 	endpointEpoch int32
 	hosts         map[string]string
@@ -219,16 +219,16 @@ func (c *simThread) answer(life int, r *kmsg.StreamsGroupHeartbeatResponse) {
 	if r.PartitionsByUserEndpoint != nil {
 		c.hosts = activeByHost(r.PartitionsByUserEndpoint)
 	}
-	if told := streamslog.FromLists(r.ActiveTasks, r.StandbyTasks, r.WarmupTasks); r.ActiveTasks != nil && !told.Same(c.tasks) {
+	if told := grouplog.TasksFromLists(r.ActiveTasks, r.StandbyTasks, r.WarmupTasks); r.ActiveTasks != nil && !told.Same(c.tasks) {
 		c.adopt(told)
 	}
 	c.next(life, 200+s.random.Int64N(1_000))
 }
 
-func (c *simThread) adopt(told streamslog.Tasks) {
+func (c *simThread) adopt(told grouplog.Tasks) {
 	s := c.sim
 	for _, task := range c.tasks {
-		if task.Role == streamslog.Standby && told.Has(inRole(task, streamslog.Active)) {
+		if task.Role == grouplog.Standby && told.Has(inRole(task, grouplog.Active)) {
 			s.stats["promoted"]++
 		} else if !told.Has(task) {
 			s.stats["gave up"]++
@@ -240,8 +240,8 @@ func (c *simThread) adopt(told streamslog.Tasks) {
 			continue
 		}
 		for _, task := range told {
-			conflicts := func(o streamslog.Task) bool {
-				return o.TaskID == task.TaskID && (other.process == c.process || o.Role == streamslog.Active && task.Role == streamslog.Active)
+			conflicts := func(o grouplog.Task) bool {
+				return o.TaskID == task.TaskID && (other.process == c.process || o.Role == grouplog.Active && task.Role == grouplog.Active)
 			}
 			if slices.ContainsFunc(other.tasks, conflicts) {
 				s.fail("%s gets %s while %s has %s:%s", c.id, tasksText(told), other.id, tasksText(other.tasks), durable(s.steps.Machine)[c.group])

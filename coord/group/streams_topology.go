@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/coord/group/streamslog"
+	"kaas/coord/group/grouplog"
 	"kaas/coord/group/topology"
 	"kaas/meta"
 
@@ -89,7 +89,7 @@ func canonicalTopology(t *topology.Topology) []byte {
 	sorted := slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) int {
 		return strings.Compare(a.SubtopologyID, b.SubtopologyID)
 	})
-	return streamslog.EncodeTopology(&topology.Topology{Epoch: t.Epoch, Subtopologies: sorted})
+	return grouplog.EncodeTopology(&topology.Topology{Epoch: t.Epoch, Subtopologies: sorted})
 }
 
 // checkTasks refuses tasks that a ready topology does not have.

@@ -1,4 +1,4 @@
-package streamslog
+package grouplog
 
 import (
 	"cmp"
@@ -7,8 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"kaas/coord/group/flexible"
 )
 
 // Role is what a member does with a task.
@@ -43,15 +41,15 @@ type Task struct {
 	Epoch int32
 }
 
-func compare(a, b Task) int { return cmp.Or(cmp.Compare(a.Role, b.Role), a.Compare(b.TaskID)) }
+func compareTasks(a, b Task) int { return cmp.Or(cmp.Compare(a.Role, b.Role), a.Compare(b.TaskID)) }
 
-func same(a, b Task) bool { return a.Role == b.Role && a.TaskID == b.TaskID }
+func sameTask(a, b Task) bool { return a.Role == b.Role && a.TaskID == b.TaskID }
 
 // Tasks is a set, sorted by role and id. It is immutable once it is sorted.
 type Tasks []Task
 
-// FromLists takes one list for each role.
-func FromLists(lists ...[]kmsg.TaskIDs) Tasks {
+// TasksFromLists takes one list for each role.
+func TasksFromLists(lists ...[]kmsg.TaskIDs) Tasks {
 	var tasks Tasks
 	for i, list := range lists {
 		for _, ids := range list {
@@ -65,13 +63,13 @@ func FromLists(lists ...[]kmsg.TaskIDs) Tasks {
 
 // Sort makes a set of a list, in place.
 func (t Tasks) Sort() Tasks {
-	slices.SortFunc(t, compare)
-	return slices.CompactFunc(t, same)
+	slices.SortFunc(t, compareTasks)
+	return slices.CompactFunc(t, sameTask)
 }
 
 // Find returns the task if the set has it in the role.
 func (t Tasks) Find(role Role, id TaskID) (Task, bool) {
-	if i, found := slices.BinarySearchFunc(t, Task{TaskID: id, Role: role}, compare); found {
+	if i, found := slices.BinarySearchFunc(t, Task{TaskID: id, Role: role}, compareTasks); found {
 		return t[i], true
 	}
 	return Task{}, false
@@ -84,7 +82,7 @@ func (t Tasks) Has(task Task) bool {
 }
 
 // Same compares two sets without their epochs.
-func (t Tasks) Same(o Tasks) bool { return slices.EqualFunc(t, o, same) }
+func (t Tasks) Same(o Tasks) bool { return slices.EqualFunc(t, o, sameTask) }
 
 // List returns the tasks of a role by subtopology. It is never nil.
 func (t Tasks) List(role Role) []kmsg.TaskIDs {
@@ -106,7 +104,7 @@ func (t Tasks) List(role Role) []kmsg.TaskIDs {
 func appendTasks(dst []byte, t Tasks, withEpochs bool) []byte {
 	for _, role := range Roles {
 		dst = appendArray(dst, t.List(role), func(dst []byte, ids *kmsg.TaskIDs) []byte {
-			dst = flexible.AppendInts(kbin.AppendCompactString(dst, ids.SubtopologyID), ids.Partitions)
+			dst = appendInts(kbin.AppendCompactString(dst, ids.SubtopologyID), ids.Partitions)
 			if !withEpochs || role != Active {
 				return append(dst, noTags)
 			}
@@ -115,20 +113,20 @@ func appendTasks(dst []byte, t Tasks, withEpochs bool) []byte {
 				epochs[i] = t[i].Epoch
 			}
 			t = t[len(epochs):] // the active tasks come first
-			return flexible.AppendTag(dst, flexible.AppendInts(nil, epochs))
+			return appendTag(dst, appendInts(nil, epochs))
 		})
 	}
 	return dst
 }
 
 // readTasks gives defaultEpoch to active tasks without one, which Kafka 4.1 wrote.
-func readTasks(d *flexible.Decoder, defaultEpoch int32) Tasks {
+func readTasks(d *decoder, defaultEpoch int32) Tasks {
 	var tasks Tasks
 	for _, role := range Roles {
 		for range d.Length(3) {
 			subtopology, partitions := d.CompactString(), d.Ints()
 			var epochs []int32
-			d.Tags(func(tag uint32, r *flexible.Decoder) {
+			d.Tags(func(tag uint32, r *decoder) {
 				if tag == 0 {
 					epochs = r.Ints()
 				}

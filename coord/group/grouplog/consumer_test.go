@@ -1,4 +1,4 @@
-package consumerlog
+package grouplog
 
 import (
 	"encoding/hex"
@@ -15,28 +15,28 @@ func samples() map[string]struct {
 	decode func([]byte) (any, error)
 } {
 	topic := [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
-	group, plainGroup := &Group{Epoch: 7, MetadataHash: -2}, &Group{Epoch: 7}
-	member := &Member{
+	group, plainGroup := &ConsumerGroup{Epoch: 7, MetadataHash: -2}, &ConsumerGroup{Epoch: 7}
+	member := &ConsumerMember{
 		InstanceID: text("i"), ClientID: "c", ClientHost: "/h", Topics: []string{"a", "b"}, Regex: text("x.*"), RebalanceTimeoutMs: 5, Assignor: text("uniform"),
-		Classic: &Classic{SessionTimeoutMs: 45, Protocols: []Protocol{{Name: "range", Metadata: []byte{9}}}},
+		Classic: &ClassicJoin{SessionTimeoutMs: 45, Protocols: []Protocol{{Name: "range", Metadata: []byte{9}}}},
 	}
 	target := &Target{Epoch: 3, TimestampMs: 4}
 	plan := []TopicPartitions{{TopicID: topic, Partitions: []int32{0, 2}}}
-	current := &Current{Epoch: 5, PreviousEpoch: 4, State: 1, Assigned: []TopicPartitions{{TopicID: topic, Partitions: []int32{1}, Epochs: []int32{5}}}, Revoking: plan}
-	regex := &Regex{Topics: []string{"t"}, Version: 8, TimestampMs: 9}
+	current := &ConsumerCurrent{Epoch: 5, PreviousEpoch: 4, State: 1, Assigned: []TopicPartitions{{TopicID: topic, Partitions: []int32{1}, Epochs: []int32{5}}}, Revoking: plan}
+	regex := &ConsumerRegex{Topics: []string{"t"}, Version: 8, TimestampMs: 9}
 	type sample = struct {
 		value  any
 		bytes  []byte
 		decode func([]byte) (any, error)
 	}
 	return map[string]sample{
-		"group":      {group, group.Append(nil), func(b []byte) (any, error) { return ReadGroup(b) }},
-		"plainGroup": {plainGroup, plainGroup.Append(nil), func(b []byte) (any, error) { return ReadGroup(b) }},
-		"member":     {member, member.Append(nil), func(b []byte) (any, error) { return ReadMember(b) }},
+		"group":      {group, group.Append(nil), func(b []byte) (any, error) { return ReadConsumerGroup(b) }},
+		"plainGroup": {plainGroup, plainGroup.Append(nil), func(b []byte) (any, error) { return ReadConsumerGroup(b) }},
+		"member":     {member, member.Append(nil), func(b []byte) (any, error) { return ReadConsumerMember(b) }},
 		"target":     {target, target.Append(nil), func(b []byte) (any, error) { return ReadTarget(b) }},
 		"plan":       {plan, AppendTargetMember(nil, plan), func(b []byte) (any, error) { return ReadTargetMember(b) }},
-		"current":    {current, current.Append(nil), func(b []byte) (any, error) { return ReadCurrent(b) }},
-		"regex":      {regex, regex.Append(nil), func(b []byte) (any, error) { return ReadRegex(b) }},
+		"current":    {current, current.Append(nil), func(b []byte) (any, error) { return ReadConsumerCurrent(b) }},
+		"regex":      {regex, regex.Append(nil), func(b []byte) (any, error) { return ReadConsumerRegex(b) }},
 	}
 }
 
@@ -70,8 +70,8 @@ func TestRoundTrip(t *testing.T) {
 			t.Errorf("%s: version 1 is unknown", name)
 		}
 	}
-	for _, k := range []Key{{KindGroup, "g", ""}, {KindMember, "g", "m"}, {KindRegex, "g", "a.*"}, {KindTarget, "g", ""}} {
-		if got, err := ReadKey(k.Append(nil)); err != nil || got != k {
+	for _, k := range []Key{{KindConsumerGroup, "g", ""}, {KindConsumerMember, "g", "m"}, {KindConsumerRegex, "g", "a.*"}, {KindConsumerTarget, "g", ""}} {
+		if got, err := ReadKey(k.Encode()); err != nil || got != k {
 			t.Errorf("%+v: %+v, %v", k, got, err)
 		}
 	}
@@ -94,10 +94,10 @@ func FuzzDecode(f *testing.F) {
 				continue
 			}
 			encoded := map[string]func() []byte{
-				"group": func() []byte { return v.(*Group).Append(nil) }, "plainGroup": func() []byte { return v.(*Group).Append(nil) },
-				"member": func() []byte { return v.(*Member).Append(nil) }, "target": func() []byte { return v.(*Target).Append(nil) },
+				"group": func() []byte { return v.(*ConsumerGroup).Append(nil) }, "plainGroup": func() []byte { return v.(*ConsumerGroup).Append(nil) },
+				"member": func() []byte { return v.(*ConsumerMember).Append(nil) }, "target": func() []byte { return v.(*Target).Append(nil) },
 				"plan":    func() []byte { return AppendTargetMember(nil, v.([]TopicPartitions)) },
-				"current": func() []byte { return v.(*Current).Append(nil) }, "regex": func() []byte { return v.(*Regex).Append(nil) },
+				"current": func() []byte { return v.(*ConsumerCurrent).Append(nil) }, "regex": func() []byte { return v.(*ConsumerRegex).Append(nil) },
 			}[name]()
 			again, err := s.decode(encoded)
 			if err != nil || !reflect.DeepEqual(v, again) {

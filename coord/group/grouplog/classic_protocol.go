@@ -1,4 +1,4 @@
-package consumerlog
+package grouplog
 
 import (
 	"slices"
@@ -24,13 +24,13 @@ func SubscriptionTopics(metadata []byte) (topics []string, ok bool) {
 	return topics, r.Ok()
 }
 
-// ClassicMember reads what a ConsumerProtocolSubscription says of its member.
-func ClassicMember(metadata []byte) (*Member, bool) {
+// ReadClassicMember reads what a ConsumerProtocolSubscription says of its member.
+func ReadClassicMember(metadata []byte) (*ConsumerMember, bool) {
 	var v kmsg.ConsumerMemberMetadata
 	if err := v.ReadFrom(metadata); err != nil {
 		return nil, false
 	}
-	return &Member{Topics: SortedSet(v.Topics), RackID: v.Rack, Regex: new(string)}, true
+	return &ConsumerMember{Topics: SortedSet(v.Topics), RackID: v.Rack, Regex: new(string)}, true
 }
 
 // SortedSet is the list sorted and without repetition.

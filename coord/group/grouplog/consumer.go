@@ -1,27 +1,22 @@
-package consumerlog
+package grouplog
 
 import (
 	"bytes"
 	"slices"
 
-	"kaas/coord/group/flexible"
-
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// valueVersion is the only version of all these values.
-const valueVersion = 0
-
-// Group is ConsumerGroupMetadataValue.
-type Group struct {
+// ConsumerGroup is ConsumerGroupMetadataValue.
+type ConsumerGroup struct {
 	Epoch int32
 	// MetadataHash stands for the topics that the group subscribes to, with their ids
-	// and partition counts; another hash means that the plan is old. 0: unknown.
+	// and partition counts; another hash means that the target assignment is old. 0 is unknown.
 	MetadataHash int64
 }
 
-// Member is ConsumerGroupMemberMetadataValue.
-type Member struct {
+// ConsumerMember is ConsumerGroupMemberMetadataValue.
+type ConsumerMember struct {
 	InstanceID         *string
 	RackID             *string
 	ClientID           string
@@ -31,19 +26,17 @@ type Member struct {
 	RebalanceTimeoutMs int32
 	Assignor           *string
 	// Classic is set for a member that speaks the classic protocol.
-	Classic *Classic
+	Classic *ClassicJoin
 }
 
 // Equal says whether both are the same record.
-func (m *Member) Equal(o *Member) bool {
+func (m *ConsumerMember) Equal(o *ConsumerMember) bool {
 	return m.ClientID == o.ClientID && m.ClientHost == o.ClientHost && m.RebalanceTimeoutMs == o.RebalanceTimeoutMs &&
-		sameText(m.InstanceID, o.InstanceID) && sameText(m.RackID, o.RackID) && sameText(m.Assignor, o.Assignor) && sameText(m.Regex, o.Regex) &&
+		samePointee(m.InstanceID, o.InstanceID) && samePointee(m.RackID, o.RackID) && samePointee(m.Assignor, o.Assignor) && samePointee(m.Regex, o.Regex) &&
 		slices.Equal(m.Topics, o.Topics) && m.Classic.equal(o.Classic)
 }
 
-func sameText(a, b *string) bool { return (a == nil) == (b == nil) && (a == nil || *a == *b) }
-
-func (c *Classic) equal(o *Classic) bool {
+func (c *ClassicJoin) equal(o *ClassicJoin) bool {
 	if c == nil || o == nil {
 		return c == o
 	}
@@ -52,8 +45,8 @@ func (c *Classic) equal(o *Classic) bool {
 	})
 }
 
-// Classic is what a member of the classic protocol said in JoinGroup.
-type Classic struct {
+// ClassicJoin is what a member of the classic protocol sent in JoinGroup.
+type ClassicJoin struct {
 	SessionTimeoutMs int32
 	Protocols        []Protocol
 }
@@ -64,10 +57,10 @@ type Protocol struct {
 	Metadata []byte
 }
 
-// Target is ConsumerGroupTargetAssignmentMetadataValue.
+// Target is ConsumerGroupTargetAssignmentMetadataValue. Share and streams groups use it too.
 type Target struct {
 	Epoch int32
-	// TimestampMs is when the plan was made (KIP-1263); 0: unknown.
+	// TimestampMs is when the target assignment was computed (KIP-1263), or 0.
 	TimestampMs int64
 }
 
@@ -75,12 +68,12 @@ type Target struct {
 type TopicPartitions struct {
 	TopicID    [16]byte
 	Partitions []int32
-	// Epochs at which the member was given each partition (KIP-1251); only in Current.
+	// Epochs at which the member was given each partition (KIP-1251); only in ConsumerCurrent.
 	Epochs []int32
 }
 
-// Current is ConsumerGroupCurrentMemberAssignmentValue.
-type Current struct {
+// ConsumerCurrent is ConsumerGroupCurrentMemberAssignmentValue.
+type ConsumerCurrent struct {
 	Epoch         int32
 	PreviousEpoch int32
 	State         int8
@@ -88,8 +81,8 @@ type Current struct {
 	Revoking      []TopicPartitions
 }
 
-// Regex is ConsumerGroupRegularExpressionValue.
-type Regex struct {
+// ConsumerRegex is ConsumerGroupRegularExpressionValue.
+type ConsumerRegex struct {
 	Topics []string
 	// Version of the metadata that it was resolved with.
 	Version     int64
@@ -97,43 +90,43 @@ type Regex struct {
 }
 
 // Append encodes the value.
-func (v *Group) Append(dst []byte) []byte {
+func (v *ConsumerGroup) Append(dst []byte) []byte {
 	dst = kbin.AppendInt16(dst, valueVersion)
 	dst = kbin.AppendInt32(dst, v.Epoch)
-	return flexible.AppendInt64Tag(dst, v.MetadataHash)
+	return appendInt64Tag(dst, v.MetadataHash)
 }
 
-// ReadGroup decodes one.
-func ReadGroup(src []byte) (*Group, error) {
-	d := flexible.NewDecoder(src)
-	v := &Group{Epoch: d.Int32()}
-	d.Tags(func(tag uint32, r *flexible.Decoder) {
+// ReadConsumerGroup decodes a ConsumerGroup.
+func ReadConsumerGroup(src []byte) (*ConsumerGroup, error) {
+	d := newDecoder(src)
+	v := &ConsumerGroup{Epoch: d.Int32()}
+	d.Tags(func(tag uint32, r *decoder) {
 		if tag == 0 {
 			v.MetadataHash = r.Int64()
 		}
 	})
-	return v, d.End("consumerlog: group metadata")
+	return v, d.End("consumer group metadata")
 }
 
 // Append encodes the value.
-func (v *Member) Append(dst []byte) []byte {
+func (v *ConsumerMember) Append(dst []byte) []byte {
 	dst = kbin.AppendInt16(dst, valueVersion)
 	dst = kbin.AppendCompactNullableString(dst, v.InstanceID)
 	dst = kbin.AppendCompactNullableString(dst, v.RackID)
 	dst = kbin.AppendCompactString(dst, v.ClientID)
 	dst = kbin.AppendCompactString(dst, v.ClientHost)
-	dst = flexible.AppendStrings(dst, v.Topics)
+	dst = appendStrings(dst, v.Topics)
 	dst = kbin.AppendCompactNullableString(dst, v.Regex)
 	dst = kbin.AppendInt32(dst, v.RebalanceTimeoutMs)
 	dst = kbin.AppendCompactNullableString(dst, v.Assignor)
 	if v.Classic == nil {
 		return append(dst, 0)
 	}
-	return flexible.AppendTag(dst, v.Classic.append(nil))
+	return appendTag(dst, v.Classic.append(nil))
 }
 
 // append encodes the struct as a nullable one: a byte that says that it is there.
-func (c *Classic) append(dst []byte) []byte {
+func (c *ClassicJoin) append(dst []byte) []byte {
 	dst = kbin.AppendInt8(dst, 1)
 	dst = kbin.AppendInt32(dst, c.SessionTimeoutMs)
 	dst = kbin.AppendCompactArrayLen(dst, len(c.Protocols))
@@ -145,27 +138,27 @@ func (c *Classic) append(dst []byte) []byte {
 	return append(dst, 0)
 }
 
-// ReadMember decodes one.
-func ReadMember(src []byte) (*Member, error) {
-	d := flexible.NewDecoder(src)
-	v := &Member{InstanceID: d.CompactNullableString(), RackID: d.CompactNullableString(), ClientID: d.CompactString(), ClientHost: d.CompactString()}
+// ReadConsumerMember decodes a ConsumerMember.
+func ReadConsumerMember(src []byte) (*ConsumerMember, error) {
+	d := newDecoder(src)
+	v := &ConsumerMember{InstanceID: d.CompactNullableString(), RackID: d.CompactNullableString(), ClientID: d.CompactString(), ClientHost: d.CompactString()}
 	v.Topics = d.Strings()
 	v.Regex = d.CompactNullableString()
 	v.RebalanceTimeoutMs = d.Int32()
 	v.Assignor = d.CompactNullableString()
-	d.Tags(func(tag uint32, r *flexible.Decoder) {
+	d.Tags(func(tag uint32, r *decoder) {
 		if tag == 0 {
 			v.Classic = readClassic(r)
 		}
 	})
-	return v, d.End("consumerlog: member metadata")
+	return v, d.End("consumer member metadata")
 }
 
-func readClassic(d *flexible.Decoder) *Classic {
+func readClassic(d *decoder) *ClassicJoin {
 	if d.Int8() < 0 {
 		return nil
 	}
-	c := &Classic{SessionTimeoutMs: d.Int32()}
+	c := &ClassicJoin{SessionTimeoutMs: d.Int32()}
 	for range d.Length(3) {
 		p := Protocol{Name: d.CompactString()}
 		p.Metadata = append([]byte{}, d.CompactBytes()...)
@@ -180,19 +173,19 @@ func readClassic(d *flexible.Decoder) *Classic {
 func (v *Target) Append(dst []byte) []byte {
 	dst = kbin.AppendInt16(dst, valueVersion)
 	dst = kbin.AppendInt32(dst, v.Epoch)
-	return flexible.AppendInt64Tag(dst, v.TimestampMs)
+	return appendInt64Tag(dst, v.TimestampMs)
 }
 
-// ReadTarget decodes one.
+// ReadTarget decodes a Target.
 func ReadTarget(src []byte) (*Target, error) {
-	d := flexible.NewDecoder(src)
+	d := newDecoder(src)
 	v := &Target{Epoch: d.Int32()}
-	d.Tags(func(tag uint32, r *flexible.Decoder) {
+	d.Tags(func(tag uint32, r *decoder) {
 		if tag == 0 {
 			v.TimestampMs = r.Int64()
 		}
 	})
-	return v, d.End("consumerlog: target assignment")
+	return v, d.End("consumer target assignment")
 }
 
 // AppendTargetMember encodes ConsumerGroupTargetAssignmentMemberValue.
@@ -201,16 +194,16 @@ func AppendTargetMember(dst []byte, topics []TopicPartitions) []byte {
 	return append(appendTopics(dst, topics), 0)
 }
 
-// ReadTargetMember decodes one.
+// ReadTargetMember decodes what AppendTargetMember has written.
 func ReadTargetMember(src []byte) ([]TopicPartitions, error) {
-	d := flexible.NewDecoder(src)
+	d := newDecoder(src)
 	topics := readTopics(d)
 	d.Tags(nil)
-	return topics, d.End("consumerlog: target assignment of a member")
+	return topics, d.End("consumer target assignment of a member")
 }
 
 // Append encodes the value.
-func (v *Current) Append(dst []byte) []byte {
+func (v *ConsumerCurrent) Append(dst []byte) []byte {
 	dst = kbin.AppendInt16(dst, valueVersion)
 	dst = kbin.AppendInt32(dst, v.Epoch)
 	dst = kbin.AppendInt32(dst, v.PreviousEpoch)
@@ -220,51 +213,51 @@ func (v *Current) Append(dst []byte) []byte {
 	return append(dst, 0)
 }
 
-// ReadCurrent decodes one.
-func ReadCurrent(src []byte) (*Current, error) {
-	d := flexible.NewDecoder(src)
-	v := &Current{Epoch: d.Int32(), PreviousEpoch: d.Int32(), State: d.Int8(), Assigned: readTopics(d), Revoking: readTopics(d)}
+// ReadConsumerCurrent decodes a ConsumerCurrent.
+func ReadConsumerCurrent(src []byte) (*ConsumerCurrent, error) {
+	d := newDecoder(src)
+	v := &ConsumerCurrent{Epoch: d.Int32(), PreviousEpoch: d.Int32(), State: d.Int8(), Assigned: readTopics(d), Revoking: readTopics(d)}
 	d.Tags(nil)
-	return v, d.End("consumerlog: current assignment")
+	return v, d.End("consumer current assignment")
 }
 
 // Append encodes the value.
-func (v *Regex) Append(dst []byte) []byte {
+func (v *ConsumerRegex) Append(dst []byte) []byte {
 	dst = kbin.AppendInt16(dst, valueVersion)
-	dst = flexible.AppendStrings(dst, v.Topics)
+	dst = appendStrings(dst, v.Topics)
 	dst = kbin.AppendInt64(dst, v.Version)
 	dst = kbin.AppendInt64(dst, v.TimestampMs)
 	return append(dst, 0)
 }
 
-// ReadRegex decodes one.
-func ReadRegex(src []byte) (*Regex, error) {
-	d := flexible.NewDecoder(src)
-	v := &Regex{Topics: d.Strings(), Version: d.Int64(), TimestampMs: d.Int64()}
+// ReadConsumerRegex decodes a ConsumerRegex.
+func ReadConsumerRegex(src []byte) (*ConsumerRegex, error) {
+	d := newDecoder(src)
+	v := &ConsumerRegex{Topics: d.Strings(), Version: d.Int64(), TimestampMs: d.Int64()}
 	d.Tags(nil)
-	return v, d.End("consumerlog: regular expression")
+	return v, d.End("consumer regular expression")
 }
 
 func appendTopics(dst []byte, topics []TopicPartitions) []byte {
 	dst = kbin.AppendCompactArrayLen(dst, len(topics))
 	for i := range topics {
 		dst = kbin.AppendUuid(dst, topics[i].TopicID)
-		dst = flexible.AppendInts(dst, topics[i].Partitions)
+		dst = appendInts(dst, topics[i].Partitions)
 		if topics[i].Epochs == nil {
 			dst = append(dst, 0)
 		} else {
-			dst = flexible.AppendTag(dst, flexible.AppendInts(nil, topics[i].Epochs))
+			dst = appendTag(dst, appendInts(nil, topics[i].Epochs))
 		}
 	}
 	return dst
 }
 
-func readTopics(d *flexible.Decoder) []TopicPartitions {
+func readTopics(d *decoder) []TopicPartitions {
 	n := d.Length(18)
 	list := make([]TopicPartitions, 0, n)
 	for range n {
 		t := TopicPartitions{TopicID: d.Uuid(), Partitions: d.Ints()}
-		d.Tags(func(tag uint32, r *flexible.Decoder) {
+		d.Tags(func(tag uint32, r *decoder) {
 			if tag == 0 {
 				t.Epochs = r.Ints()
 			}
