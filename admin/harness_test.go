@@ -121,7 +121,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 		h.store = files
 		reconciler, err := kube.StartReconciler(t.Context(), kube.ReconcilerOptions{
 			Store: files, Logger: logger, DefaultPartitions: func() int32 { return cfg.NumPartitions },
-			ValidateConfig: func(overrides map[string]string) error {
+			ValidateChange: func(_ string, _, overrides map[string]string) error {
 				_, err := config.ParseTopic(cfg, overrides)
 				return cmp.Or(err, o.refusal(overrides))
 			},

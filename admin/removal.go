@@ -16,7 +16,7 @@ func VetRemoval(cfg *config.Broker, policies Policies, topic *meta.KafkaTopic) e
 	switch {
 	case !ok:
 		return nil // it has no data
-	case meta.IsSchemasTopic(cfg, inForce.Name):
+	case cfg.IsSchemasTopic(inForce.Name):
 		return fmt.Errorf("%w, which is on", meta.ErrSchemasTopic)
 	case !cfg.DeleteTopicEnable:
 		return errors.New("delete.topic.enable is false")

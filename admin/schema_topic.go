@@ -8,7 +8,7 @@ import (
 
 // keepsSchemas reports whether a topic is that of the built-in schema registry.
 func (a *Admin) keepsSchemas(topic string) bool {
-	return meta.IsSchemasTopic(a.Config, topic)
+	return a.Config.IsSchemasTopic(topic)
 }
 
 func refuseForSchemas(change string) *failure {

@@ -77,7 +77,7 @@ func (t *autoCreator) settings(name string) (partitions int32, overrides map[str
 		overrides["cleanup.policy"], overrides["retention.ms"], overrides["retention.bytes"] = "delete", "-1", "-1"
 		return t.Config.ShareCoordinatorStateTopicNumPartitions, overrides
 	}
-	if meta.IsSchemasTopic(t.Config, name) {
+	if t.Config.IsSchemasTopic(name) {
 		return 1, meta.SchemasTopicConfig()
 	}
 	return -1, nil

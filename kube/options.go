@@ -21,11 +21,8 @@ type ReconcilerOptions struct {
 	Capacity *capacity.Ledger
 	// BrokerShareBytes is set in the operator instead. It returns a broker's memory for resources.
 	BrokerShareBytes func() int64
-	// ValidateConfig refuses overrides (dotted names) that the broker can't
-	// honour; the error names key, value and what is allowed.
-	ValidateConfig func(overrides map[string]string) error
-	// ValidateChange is ValidateConfig for rules that depend on the topic's name or on the
-	// overrides in force, which are nil for a new topic. It may be nil.
+	// ValidateChange refuses overrides that the broker cannot honour. The error names the key, the
+	// value and what is allowed. inForce is nil for a new topic. ValidateChange may be nil.
 	ValidateChange func(topic string, inForce, next map[string]string) error
 	// ExistingTopicID tells the id of data that lies on disk for a Kafka topic
 	// name. It is asked for topics whose status has

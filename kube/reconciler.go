@@ -62,9 +62,6 @@ func StartReconciler(ctx context.Context, o ReconcilerOptions) (*Reconciler, err
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	if o.ValidateConfig == nil {
-		o.ValidateConfig = func(map[string]string) error { return nil }
-	}
 	if o.DefaultPartitions == nil {
 		o.DefaultPartitions = func() int32 { return 1 }
 	}

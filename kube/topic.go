@@ -116,9 +116,6 @@ func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatu
 		}
 	}
 	overrides, err := topic.ConfigOverrides()
-	if err == nil {
-		err = r.options.ValidateConfig(overrides)
-	}
 	if err == nil && r.options.ValidateChange != nil {
 		err = r.options.ValidateChange(name, inForce.Config, overrides)
 	}

@@ -21,11 +21,6 @@ const (
 // ErrSchemasTopic begins the refusal of a request that would damage the topic.
 var ErrSchemasTopic = errors.New("the topic " + SchemasTopic + " belongs to the built-in schema registry")
 
-// IsSchemasTopic reports whether a broker keeps its schemas in the topic.
-func IsSchemasTopic(s RegistrySettings, topic string) bool {
-	return topic == SchemasTopic && len(RegistryListeners(s)) > 0
-}
-
 // SchemasTopicConfig returns the settings with which the topic is created. It has one partition.
 func SchemasTopicConfig() map[string]string {
 	return map[string]string{

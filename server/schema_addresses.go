@@ -10,15 +10,11 @@ import (
 	"strings"
 
 	"kaas/internal/loopback"
-	"kaas/meta"
 	"kaas/meta/config"
 )
 
-const (
-	schemaListenersKey = meta.RegistryListenersKey
-	// schemaRegistryPort is the port of Confluent's registry, which clients expect.
-	schemaRegistryPort = "8081"
-)
+// schemaRegistryPort is the port of Confluent's registry, which clients expect.
+const schemaRegistryPort = "8081"
 
 // EnableSchemaRegistry is the flag --schema-registry. It leaves configured addresses alone.
 // Otherwise it takes the host and the encryption of the first listener that requires a login, or
@@ -29,13 +25,13 @@ func EnableSchemaRegistry(cfg *config.Broker) { enableSchemaRegistry(cfg, schema
 func EnableEmbeddedSchemaRegistry(cfg *config.Broker) { enableSchemaRegistry(cfg, "0") }
 
 func enableSchemaRegistry(cfg *config.Broker, port string) {
-	if len(meta.RegistryListeners(cfg)) > 0 {
+	if len(cfg.RegistryListeners()) > 0 {
 		return
 	}
 	first := slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool { return requiresLogin(cfg, l) })
 	model := cfg.Listeners[max(first, 0)]
 	address := schemaAddress{secure: model.Encrypts(), host: model.Host, port: port}
-	meta.SetRegistryListeners(cfg, []string{address.String()})
+	cfg.SetRegistryListeners([]string{address.String()})
 }
 
 // schemaAddress is one entry of schema.registry.listeners.
@@ -45,7 +41,7 @@ type schemaAddress struct {
 }
 
 func schemaAddresses(cfg *config.Broker) []schemaAddress {
-	texts := meta.RegistryListeners(cfg)
+	texts := cfg.RegistryListeners()
 	addresses := make([]schemaAddress, len(texts))
 	for i, text := range texts {
 		scheme, rest, _ := strings.Cut(text, "://")
@@ -69,19 +65,19 @@ func (a schemaAddress) String() string {
 // reserveSchemaPorts replaces each port 0 in the configuration, from which clients learn the
 // address. The caller closes the reservations, also after an error.
 func reserveSchemaPorts(cfg *config.Broker) (reservations []io.Closer, err error) {
-	texts := meta.RegistryListeners(cfg)
+	texts := cfg.RegistryListeners()
 	for i, address := range schemaAddresses(cfg) {
 		if address.port != "0" {
 			continue
 		}
 		port, reservation, err := loopback.ReservePort()
 		if err != nil {
-			return reservations, fmt.Errorf("%s: %w", schemaListenersKey, err)
+			return reservations, fmt.Errorf("%s: %w", config.RegistryListenersKey, err)
 		}
 		reservations = append(reservations, reservation)
 		address.port = strconv.Itoa(port)
 		texts[i] = address.String()
-		meta.SetRegistryListeners(cfg, texts)
+		cfg.SetRegistryListeners(texts)
 	}
 	return reservations, nil
 }

@@ -119,7 +119,7 @@ func (s *Server) checkEarlierSchemaTopic() error {
 // checkMirroredSchemas is stricter than checkMirroredName. The source may turn its registry on
 // later, and a standby with a topic of its own would then never get a schema.
 func (s *Server) checkMirroredSchemas(name string) error {
-	if !meta.IsSchemasTopic(s.config, name) || !s.mirror.MayCopy(name) {
+	if !s.config.IsSchemasTopic(name) || !s.mirror.MayCopy(name) {
 		return nil
 	}
 	return errors.New("mirror.topics selects _schemas, so the registry waits for the copy; see kaas mirror status. " +

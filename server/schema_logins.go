@@ -117,7 +117,7 @@ func checkSchemaAccess(cfg *config.Broker) (exposed []string, err error) {
 		case address.secure:
 		case len(access.saslListeners) == 0 && access.loginRequired:
 			return nil, fmt.Errorf("%s: nobody could log in at %s, because this broker requires client certificates; "+
-				"use https, or set %s=true", schemaListenersKey, address, schemaAnonymousKey)
+				"use https, or set %s=true", config.RegistryListenersKey, address, schemaAnonymousKey)
 		case len(access.saslListeners) > 0 && !takesClearText:
 			exposed = append(exposed, address.String())
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"kaas/internal/testkit/testutil"
+	"kaas/meta/config"
 )
 
 const listedRoot = `sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_root="listed";`
@@ -132,7 +133,7 @@ func TestSchemaRegistryHasTLSWithoutATLSListener(t *testing.T) {
 	callerOf(t, s).over(without).isTurnedAway()
 
 	_, err := tryStart(t, loadConfig(t, "log.dirs="+t.TempDir(), secureSchemas))
-	pageHas(t, fmt.Sprint(err), schemaListenersKey+" has https", "ssl.keystore.location")
+	pageHas(t, fmt.Sprint(err), config.RegistryListenersKey+" has https", "ssl.keystore.location")
 }
 
 func TestSchemaRegistryWithoutTLSOnABrokerWithIt(t *testing.T) {

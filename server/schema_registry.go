@@ -16,7 +16,6 @@ import (
 	"kaas/auth/tlsconfig"
 	"kaas/internal/limits"
 	"kaas/internal/loopback"
-	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/registry"
 	"kaas/registry/rest"
@@ -34,7 +33,7 @@ type schemaSockets struct {
 	certificates *tlsconfig.Listener
 }
 
-func (s *Server) servesSchemas() bool { return len(meta.RegistryListeners(s.config)) > 0 }
+func (s *Server) servesSchemas() bool { return len(s.config.RegistryListeners()) > 0 }
 
 // checkSchemaRegistry comes before anything is touched, because a failure is a mistake in the
 // configuration.
@@ -45,7 +44,7 @@ func (s *Server) checkSchemaRegistry(context.Context) error {
 	exposed, err := checkSchemaAccess(s.config)
 	if len(exposed) > 0 {
 		s.logger.Warn("the schema registry takes passwords and tokens without TLS, which no listener does; use https",
-			slog.Any(schemaListenersKey, exposed))
+			slog.Any(config.RegistryListenersKey, exposed))
 	}
 	return err
 }
@@ -129,7 +128,7 @@ func (s *Server) listenForSchemas(context.Context) error {
 		var err error
 		sockets.certificates, err = tlsconfig.New(source.Name, source.Protocol, schemaTLSSettings(s.config, source), s.logger)
 		if err != nil {
-			return fmt.Errorf("%s has https: %w", schemaListenersKey, err)
+			return fmt.Errorf("%s has https: %w", config.RegistryListenersKey, err)
 		}
 		s.onStop("the TLS files of the schema registry", watchTLS(sockets.certificates))
 	}
@@ -137,7 +136,7 @@ func (s *Server) listenForSchemas(context.Context) error {
 		listeners, err := loopback.ListenTCP(address.hostPort())
 		if err != nil {
 			return fmt.Errorf("the schema registry cannot listen on %s: %w; free the address, or set another in %s",
-				address, err, schemaListenersKey)
+				address, err, config.RegistryListenersKey)
 		}
 		for _, listener := range listeners {
 			s.onStop("a socket of the schema registry", func(context.Context) error {

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kaas/internal/testkit/testutil"
-	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -124,8 +123,8 @@ func TestSchemaFlagFollowsAListener(t *testing.T) {
 	} {
 		cfg := loadConfig(t, strings.Fields(settings)...)
 		EnableSchemaRegistry(cfg)
-		if !slices.Equal(meta.RegistryListeners(cfg), []string{want}) {
-			t.Errorf("%s: the registry is at %v, want %s", settings, meta.RegistryListeners(cfg), want)
+		if !slices.Equal(cfg.RegistryListeners(), []string{want}) {
+			t.Errorf("%s: the registry is at %v, want %s", settings, cfg.RegistryListeners(), want)
 		}
 	}
 }
@@ -142,7 +141,7 @@ func TestClientsFindTheSchemaRegistry(t *testing.T) {
 		described, err := kadm.NewClient(c.client).DescribeBrokerConfigs(t.Context(), 1)
 		testutil.Must(t, err)
 		keys := described[0].Configs
-		key := keys[slices.IndexFunc(keys, func(k kadm.Config) bool { return k.Key == schemaListenersKey })]
+		key := keys[slices.IndexFunc(keys, func(k kadm.Config) bool { return k.Key == config.RegistryListenersKey })]
 		if key.Source.String() != "STATIC_BROKER_CONFIG" {
 			t.Errorf("the source is %v", key.Source)
 		}
@@ -172,7 +171,7 @@ func TestSchemaRegistryNeedsItsPort(t *testing.T) {
 	defer taken.Close()
 	address := "http://" + taken.Addr().String()
 	_, err = tryStart(t, loadConfig(t, "log.dirs="+t.TempDir(), plainSchemas+","+address))
-	pageHas(t, fmt.Sprint(err), address, "address already in use", schemaListenersKey)
+	pageHas(t, fmt.Sprint(err), address, "address already in use", config.RegistryListenersKey)
 }
 
 func TestSchemaMetrics(t *testing.T) {

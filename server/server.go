@@ -249,7 +249,7 @@ func (s *Server) LogReady(started time.Time) {
 		attributes = append(attributes, slog.String("http", s.http.addr.String()))
 	}
 	if s.servesSchemas() {
-		attributes = append(attributes, slog.Any("schemaRegistry", meta.RegistryListeners(s.config)))
+		attributes = append(attributes, slog.Any("schemaRegistry", s.config.RegistryListeners()))
 	}
 	if s.config.LoopbackByDefault {
 		s.logger.Info(fmt.Sprintf("only Kafka clients on this machine can connect; to serve the network, "+

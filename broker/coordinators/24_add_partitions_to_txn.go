@@ -178,7 +178,7 @@ func (c *Coordinators) checkAddPartition(r *codec.Request, version int16, p txn.
 	if version < 4 && (meta.IsInternalTopicName(p.Topic) || !c.allowed(r, auth.OperationWrite, auth.ResourceTopic, p.Topic)) {
 		return kerr.TopicAuthorizationFailed.Code
 	}
-	if meta.IsSchemasTopic(c.config, p.Topic) { // its marker would be a write
+	if c.config.IsSchemasTopic(p.Topic) { // its marker would be a write
 		return kerr.TopicAuthorizationFailed.Code
 	}
 	topic := c.topics.Topic(p.Topic)

@@ -313,7 +313,7 @@ func (o *Observer) attach(log *logstore.Partition) *served.Partition {
 		p = &served.Partition{
 			Log: log, TopicName: log.Topic, TopicID: log.TopicID, Index: log.ID,
 			Serial:   o.serials.Add(1),
-			Reserved: meta.IsInternalTopicName(log.Topic) || meta.IsSchemasTopic(o.Config, log.Topic),
+			Reserved: meta.IsInternalTopicName(log.Topic) || o.Config.IsSchemasTopic(log.Topic),
 		}
 		log.Context = p
 	}

@@ -45,7 +45,7 @@ func (o *Observer) logConfigOf(t *served.Topic) logstore.Config {
 		c.CleanupDelete, c.CleanupCompact = !t.CleanupPaused, false
 		c.RetentionMs, c.RetentionBytes = -1, -1
 	}
-	if meta.IsSchemasTopic(o.Config, t.Name) {
+	if o.Config.IsSchemasTopic(t.Name) {
 		// Whatever is configured, no schema expires, an acknowledged one is durable, and the largest fits.
 		c.CleanupDelete, c.DeleteRemote = false, false
 		c.FlushMessages = 1

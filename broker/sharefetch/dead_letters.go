@@ -167,7 +167,7 @@ func copyBatches(ctx context.Context, log *logstore.Partition, offset int64) (ba
 
 // deadLetterTopic checks a group's dead-letter topic, and creates it if the broker may.
 func (s *Server) deadLetterTopic(ctx context.Context, name string) (*served.Topic, error) {
-	if meta.IsSchemasTopic(s.Config, name) {
+	if s.Config.IsSchemasTopic(name) {
 		return nil, fmt.Errorf("%w; choose another errors.deadletterqueue.topic.name", meta.ErrSchemasTopic)
 	}
 	listed := s.Images.Load().Topic(name) != nil

@@ -12,7 +12,7 @@ func TestSchemaTopicTakesNoDeadLetters(t *testing.T) {
 	t.Parallel()
 	var s Server
 	s.Config = config.DefaultBroker()
-	meta.SetRegistryListeners(s.Config, []string{"http://:8081"})
+	s.Config.SetRegistryListeners([]string{"http://:8081"})
 	if _, err := s.deadLetterTopic(t.Context(), meta.SchemasTopic); !errors.Is(err, meta.ErrSchemasTopic) {
 		t.Errorf("got %v", err)
 	}

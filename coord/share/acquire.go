@@ -233,7 +233,7 @@ func (a *acquisition) chooseAgain(spans []span) {
 		}
 		first := max(s.first, a.first)
 		last := min(s.last, a.last, lastOf(first, most-chosen))
-		a.ranges = appendSpanRange(a.ranges, from, StateBatch{First: first, Last: last, State: Acquired, DeliveryCount: nextCount(s.count)})
+		a.ranges = appendJoined(a.ranges, from, StateBatch{First: first, Last: last, State: Acquired, DeliveryCount: nextCount(s.count)})
 		chosen += last - first + 1
 	}
 	if a.left -= chosen; suspect {

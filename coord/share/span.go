@@ -107,8 +107,8 @@ func (p *Partition) join() {
 	p.spans = p.spans[:n]
 }
 
-// appendSpanRange adds b to sorted ranges. It extends the last one if it can, and if that is at index from or later.
-func appendSpanRange(ranges []StateBatch, from int, b StateBatch) []StateBatch {
+// appendJoined adds b to sorted ranges. It extends the last one if it can, and if that is at index from or later.
+func appendJoined(ranges []StateBatch, from int, b StateBatch) []StateBatch {
 	if n := len(ranges) - 1; n >= from && ranges[n].Last+1 == b.First && ranges[n].State == b.State && ranges[n].DeliveryCount == b.DeliveryCount {
 		ranges[n].Last = b.Last
 		return ranges

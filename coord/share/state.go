@@ -120,12 +120,8 @@ func appendRange(out []StateBatch, b StateBatch, first, last int64) []StateBatch
 	if first > last {
 		return out
 	}
-	if n := len(out) - 1; n >= 0 && out[n].Last+1 == first && out[n].State == b.State && out[n].DeliveryCount == b.DeliveryCount {
-		out[n].Last = last
-		return out
-	}
 	b.First, b.Last = first, last
-	return append(out, b)
+	return appendJoined(out, 0, b)
 }
 
 func (s *State) clone() State {

@@ -30,7 +30,7 @@ func (p *Partition) TakeWrite() (id WriteID, change State) {
 		if b.State == Acquired { // expired, and acquired again since
 			b.State, b.DeliveryCount = Available, s.count-1
 		}
-		change.Batches, s.dirty = appendSpanRange(change.Batches, 0, b), false
+		change.Batches, s.dirty = appendJoined(change.Batches, 0, b), false
 	}
 	change.CompleteCount = int32(min(complete, math.MaxInt32))
 	id = p.nextWrite

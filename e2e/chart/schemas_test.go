@@ -5,8 +5,6 @@ package chart
 import (
 	"strings"
 	"testing"
-
-	"kaas/meta"
 )
 
 const (
@@ -26,7 +24,7 @@ func TestSchemaRegistryFollowsAListener(t *testing.T) {
 		{withACLs + "listeners: [" + outside + ", {name: in, port: 9092, authentication: plain}]", "http://:8081", ""},
 	} {
 		broker := loadBroker(t, c.values, "192.0.2.1")
-		address := strings.Join(meta.RegistryListeners(broker), ",")
+		address := strings.Join(broker.RegistryListeners(), ",")
 		tlsListener := broker.ForListener("").Get("schema.registry.tls.listener.name")
 		if address != c.address || tlsListener != c.tlsListener {
 			t.Errorf("%s\ngives %q with the TLS of %q, want %q and %q", c.values, address, tlsListener, c.address, c.tlsListener)

@@ -1,14 +1,10 @@
 package flags
 
-// Set is a FlagSet of package flag or pflag.
-type Set interface {
-	Func(name, usage string, set func(value string) error)
-	Set(name, value string) error
-}
+import "github.com/spf13/pflag"
 
 // AliasBootstrapServer adds --bootstrap-server, as Kafka's tools call it, to a set that has
 // --bootstrap.
-func AliasBootstrapServer(flags Set) {
+func AliasBootstrapServer(flags *pflag.FlagSet) {
 	flags.Func("bootstrap-server", "the same as --bootstrap `host:port`", func(value string) error {
 		return flags.Set("bootstrap", value)
 	})

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"errors"
 	"io/fs"
 	"path/filepath"
 )
@@ -104,10 +103,7 @@ func (v Volume) OverwriteBlock(name string, block []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err = file.WriteAt(block, 0); err == nil {
-		err = file.Datasync()
-	}
-	return errors.Join(err, file.Close())
+	return WriteAndClose(file, block)
 }
 
 // TextBlock returns an aligned block that has the text and then newlines.

@@ -166,16 +166,16 @@ func WriteFileAtomic(fsys FS, name, dir string, data []byte) error {
 		return err
 	}
 	options := ReplaceOptions{SyncDir: dir, Cleanup: KeepTemporary}
-	return Replace(fsys, tmp, name, options, func() error {
-		_, err := f.WriteAt(data, 0)
-		if err == nil {
-			err = f.Datasync()
-		}
-		if closeErr := f.Close(); err == nil {
-			err = closeErr
-		}
-		return err
-	})
+	return Replace(fsys, tmp, name, options, func() error { return WriteAndClose(f, data) })
+}
+
+// WriteAndClose writes content at the start of f, syncs it, and closes f even if that has failed.
+func WriteAndClose(f File, content []byte) error {
+	_, err := f.WriteAt(content, 0)
+	if err == nil {
+		err = f.Datasync()
+	}
+	return errors.Join(err, f.Close())
 }
 
 // ReadFile reads the whole of name; it fails when the file is larger than maxBytes.

@@ -161,10 +161,7 @@ func (v Volume) WriteSynced(name string, flag Flag, content []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.WriteAt(content, 0); err == nil {
-		err = f.Datasync()
-	}
-	return errors.Join(err, f.Close())
+	return WriteAndClose(f, content)
 }
 
 // PutIfAbsent durably creates a file with all of its content, unless the name exists. The caller
@@ -187,10 +184,7 @@ func (v Volume) PutIfAbsent(name string, content []byte, mode fs.FileMode) error
 	}
 	// Some volumes have fixed modes. There the mount's options decide who may read the file.
 	_ = unix.Fchmod(f.FD(), uint32(mode.Perm()))
-	if _, err = f.WriteAt(content, 0); err == nil {
-		err = f.Datasync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
+	if err = WriteAndClose(f, content); err == nil {
 		if err = v.Change(name, func() error { return os.Link(temporary, name) }); err != nil {
 			if exists, _ := v.Exists(name); exists {
 				err = nil

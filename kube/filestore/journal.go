@@ -425,10 +425,7 @@ func stageFile(fsys vfs.FS, path string, content []byte, private bool) error {
 	if err != nil {
 		return err
 	}
-	if _, err = file.WriteAt(content, 0); err == nil {
-		err = file.Datasync()
-	}
-	return errors.Join(err, file.Close())
+	return vfs.WriteAndClose(file, content)
 }
 
 // Names of files that are being written.

@@ -46,7 +46,7 @@ func TestStrimziManifests(t *testing.T) {
 	write(t, filepath.Join(dir, "topic.yaml"), strimzi)
 	s := openStore(t, dir)
 	startReconciler(t, s, func(o *kube.ReconcilerOptions) {
-		o.ValidateConfig = func(overrides map[string]string) error {
+		o.ValidateChange = func(_ string, _, overrides map[string]string) error {
 			_, err := config.ParseTopic(nil, overrides)
 			return err
 		}

@@ -79,7 +79,7 @@ func StartReconciler(t *testing.T, store meta.ResourceStore, change func(*kube.R
 	t.Helper()
 	o := kube.ReconcilerOptions{
 		Store: store, Logger: Logger(t), DefaultPartitions: func() int32 { return 2 }, MaxPartitions: func() int32 { return 1000 },
-		ValidateConfig: func(overrides map[string]string) error {
+		ValidateChange: func(_ string, _, overrides map[string]string) error {
 			for key := range overrides {
 				if strings.HasPrefix(key, "bad") {
 					return errors.New("unknown topic config name: " + key)

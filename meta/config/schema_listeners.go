@@ -4,21 +4,28 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-
-	"kaas/meta"
 )
+
+// RegistryListenersKey has the addresses of the built-in schema registry.
+const RegistryListenersKey = "schema.registry.listeners"
 
 const schemaTLSListenerKey = registryPrefix + "tls.listener.name"
 
-func init() {
-	meta.SetRegistryListeners = func(s meta.RegistrySettings, addresses []string) {
-		s.(*Broker).set[meta.RegistryListenersKey] = strings.Join(addresses, ",")
-	}
+// RegistryListeners returns the addresses of the built-in schema registry, each as http://host:port
+// or https://host:port. Without any, the registry is off.
+func (b *Broker) RegistryListeners() []string {
+	return strings.FieldsFunc(b.InForce(RegistryListenersKey), func(r rune) bool { return r == ',' })
+}
+
+// SetRegistryListeners replaces the addresses in a configuration that nobody reads yet. Clients
+// learn the result from DescribeConfigs.
+func (b *Broker) SetRegistryListeners(addresses []string) {
+	b.set[RegistryListenersKey] = strings.Join(addresses, ",")
 }
 
 // builtInRegistryKeys configure the schema registry that the broker serves.
 var builtInRegistryKeys = []Key{
-	{Name: meta.RegistryListenersKey, Type: List, Default: "", OwnKey: true,
+	{Name: RegistryListenersKey, Type: List, Default: "", OwnKey: true,
 		check: check{validSchemaListeners, "http://host:port or https://host:port, separated by commas"},
 		Doc:   "Addresses of the built-in schema registry, such as http://0.0.0.0:8081. Empty turns it off. The flag --schema-registry chooses port 8081, with the host and the encryption of a listener."},
 	{Name: registryPrefix + "advertised.url", Type: String, Default: "", OwnKey: true,
@@ -48,15 +55,15 @@ func validAdvertisedURL(parsed any) bool {
 
 // fillSchemaListeners gives each address one spelling, which the server and clients can split.
 func (b *Broker) fillSchemaListeners() error {
-	if b.IsSet(meta.RegistryListenersKey) {
+	if b.IsSet(RegistryListenersKey) {
 		var addresses []string
-		for _, text := range meta.RegistryListeners(b) {
+		for _, text := range b.RegistryListeners() {
 			if e, ok := parseEndpoint(strings.TrimSpace(text)); ok { // all but empty items were checked
 				e.name = strings.ToLower(e.name)
 				addresses = append(addresses, e.String())
 			}
 		}
-		meta.SetRegistryListeners(b, addresses)
+		b.SetRegistryListeners(addresses)
 	}
 	name := b.set[schemaTLSListenerKey]
 	named := func(l Listener) bool { return l.Encrypts() && strings.EqualFold(l.Name, name) }
@@ -68,7 +75,7 @@ func (b *Broker) fillSchemaListeners() error {
 
 // encryptsSchemas says whether the built-in schema registry has an https address.
 func (b *Broker) encryptsSchemas() bool {
-	return slices.ContainsFunc(meta.RegistryListeners(b), func(address string) bool {
+	return slices.ContainsFunc(b.RegistryListeners(), func(address string) bool {
 		return strings.HasPrefix(address, "https:")
 	})
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"kaas/meta"
 )
 
 func TestKeysOfTheBuiltInRegistry(t *testing.T) {
@@ -24,7 +22,7 @@ func TestKeysOfTheBuiltInRegistry(t *testing.T) {
 		b, _, err := LoadBroker(nil, nil, []string{setting})
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = fmt.Sprint(meta.RegistryListeners(b))
+			got = fmt.Sprint(b.RegistryListeners())
 		}
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("%s: got %s, want %s", setting, got, want)
@@ -39,7 +37,7 @@ func TestBuiltInRegistryIsNoOutsideRegistry(t *testing.T) {
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
 	}
-	if len(meta.RegistryListeners(b)) != 1 || len(b.SchemaRegistry()) > 0 {
-		t.Errorf("the addresses are %v, and the console has %v", meta.RegistryListeners(b), b.SchemaRegistry())
+	if len(b.RegistryListeners()) != 1 || len(b.SchemaRegistry()) > 0 {
+		t.Errorf("the addresses are %v, and the console has %v", b.RegistryListeners(), b.SchemaRegistry())
 	}
 }

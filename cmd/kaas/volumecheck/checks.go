@@ -36,10 +36,7 @@ func (v *volume) put(name string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.WriteAt(content, 0); err == nil {
-		err = f.Datasync()
-	}
-	return errors.Join(err, f.Close())
+	return vfs.WriteAndClose(f, content)
 }
 
 // holds fails unless the file has this content.

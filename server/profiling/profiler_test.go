@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/pprof/profile"
 
+	"kaas/meta/config"
 	"kaas/obs"
 )
 
@@ -80,6 +81,15 @@ func (r *receiver) has(what map[string]bool, names ...string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool { return !what[name] })
 }
 
+func pushingTo(address string, intervalMs int64, types ...string) *config.Broker {
+	return &config.Broker{
+		ProfilingPyroscopeServerAddress:    address,
+		ProfilingPyroscopeApplicationName:  "kaas",
+		ProfilingPyroscopeProfileTypes:     types,
+		ProfilingPyroscopeUploadIntervalMs: intervalMs,
+	}
+}
+
 // TestPushedProfilesCanBeParsed pushes to a receiver until each kind of
 // profile has come, CPU samples with the name of the API among them. Not
 // parallel: a process has one CPU profiler.
@@ -87,11 +97,12 @@ func TestPushedProfilesCanBeParsed(t *testing.T) {
 	r := &receiver{t: t, types: map[string]bool{}, apis: map[string]bool{}}
 	server := httptest.NewServer(r)
 	defer server.Close()
-	stop, err := Push(Options{
-		ServerAddress: server.URL, ApplicationName: "kaas", TenantID: "team", User: "alice", Password: "secret",
-		Labels: map[string]string{"pod": "kaas-0", "version": "v1"}, Types: []string{"cpu", "alloc_objects", "alloc_space", "inuse_objects", "inuse_space", "goroutine", "mutex_count", "mutex_duration", "block_count", "block_duration"},
-		UploadInterval: 200 * time.Millisecond, MutexProfileFraction: 1, BlockProfileRateNs: 1, Logger: obs.Discard(),
-	})
+	c := pushingTo(server.URL, 200, "cpu", "alloc_objects", "alloc_space", "inuse_objects", "inuse_space",
+		"goroutine", "mutex_count", "mutex_duration", "block_count", "block_duration")
+	c.ProfilingPyroscopeTenantID = "team"
+	c.ProfilingPyroscopeBasicAuthUser, c.ProfilingPyroscopeBasicAuthPassword = "alice", "secret"
+	c.ProfilingMutexProfileFraction, c.ProfilingBlockProfileRateNs = 1, 1
+	stop, err := push(c, map[string]string{"pod": "kaas-0", "version": "v1"}, obs.Discard())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,10 +141,10 @@ func burn() {
 
 // A server that is away costs a line of log and nothing else.
 func TestServerThatIsAway(t *testing.T) {
-	if _, err := Push(Options{ServerAddress: "http://[::1", ApplicationName: "kaas", Types: []string{"goroutine"}, UploadInterval: time.Second, Logger: obs.Discard()}); err == nil {
+	if _, err := push(pushingTo("http://[::1", 1000, "goroutine"), nil, obs.Discard()); err == nil {
 		t.Error("an address that is none was taken")
 	}
-	stop, err := Push(Options{ServerAddress: "http://127.0.0.1:1", ApplicationName: "kaas", Types: []string{"goroutine"}, UploadInterval: 100 * time.Millisecond, Logger: obs.Discard()})
+	stop, err := push(pushingTo("http://127.0.0.1:1", 100, "goroutine"), nil, obs.Discard())
 	if err != nil {
 		t.Fatal(err)
 	}
