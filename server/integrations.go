@@ -6,10 +6,10 @@ import (
 
 	"kaas/auth"
 	"kaas/cluster/assignment"
-	"kaas/internal/lineage"
 	"kaas/internal/objstore"
 	"kaas/kube/cache"
 	"kaas/meta/config"
+	"kaas/meta/lineage"
 	"kaas/obs"
 )
 

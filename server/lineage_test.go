@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"kaas/internal/lineage"
 	"kaas/internal/objstore"
 	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
+	"kaas/meta/lineage"
 )
 
 // moment is the three histories of a cluster after its broker has stopped.

@@ -11,11 +11,11 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/limits"
-	"kaas/internal/lineage"
 	"kaas/kube/cache"
 	"kaas/kube/prefixes"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/meta/lineage"
 	"kaas/obs"
 )
 

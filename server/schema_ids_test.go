@@ -14,6 +14,7 @@ import (
 
 	"kaas/cluster/trash"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/layout"
 	"kaas/registry/schemaids"
 	"kaas/registry/state"
 )
@@ -45,7 +46,7 @@ func (c *configured) deleteSchemaTopic() {
 
 // forgetMarks leaves a directory as v0.6.0 has written it.
 func forgetMarks(t *testing.T, dir string) {
-	testutil.Must(t, os.RemoveAll(filepath.Join(dir, schemaids.Name)))
+	testutil.Must(t, os.RemoveAll(filepath.Join(dir, layout.SchemaIDsName)))
 }
 
 func TestIDsOutliveTheSchemaTopic(t *testing.T) {

@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"kaas/broker"
-	"kaas/internal/restorenote"
 	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/layout"
 	"kaas/logstore/volume"
 	"kaas/meta"
+	"kaas/meta/lineage"
 	"kaas/registry/schemalog"
 )
 
@@ -49,21 +49,21 @@ func (s *Server) homeVolume() (_ vfs.Volume, dir string) {
 	return notes.Volume, filepath.Dir(notes.Dir)
 }
 
-func (s *Server) volumeRestore() (*restorenote.Note, error) {
+func (s *Server) volumeRestore() (*lineage.RestoreNote, error) {
 	if _, inMemory := s.mode.logDirs(); inMemory {
 		return nil, nil
 	}
 	volume, dir := s.homeVolume()
-	note, err := restorenote.Read(volume, filepath.Join(dir, restorenote.Name))
+	note, err := lineage.ReadRestoreNote(volume, filepath.Join(dir, layout.RestoreNoteName))
 	return note, explainRestoreNote(err)
 }
 
-func (s *Server) topicRestores(id meta.UUID) ([]restorenote.Note, error) {
+func (s *Server) topicRestores(id meta.UUID) ([]lineage.RestoreNote, error) {
 	if _, inMemory := s.mode.logDirs(); inMemory {
 		return nil, nil
 	}
 	volume, dir := s.homeVolume()
-	notes, err := restorenote.ReadTopic(volume, filepath.Join(dir, layout.TrashName), id)
+	notes, err := lineage.ReadTopicRestoreNotes(volume, filepath.Join(dir, layout.TrashName), id)
 	return notes, explainRestoreNote(err)
 }
 

@@ -133,8 +133,8 @@ func (s *Server) writeSettings(record settingsfile.Record) error {
 		own = s.incarnation.Dirs[0]
 	}
 	volume := vfs.VolumeAt(vfs.OS, home)
-	name := filepath.Join(home, settingsfile.Name)
-	temporary := filepath.Join(own, settingsfile.Name+layout.TemporarySuffix)
+	name := filepath.Join(home, layout.SettingsName)
+	temporary := filepath.Join(own, layout.SettingsName+layout.TemporarySuffix)
 	volume.Revalidate(name)
 	return vfs.Replace(volume.FS, temporary, name, vfs.ReplaceOptions{SyncDir: home}, func() error {
 		return volume.WriteSynced(temporary, vfs.Create|vfs.Truncate, record.Encode())

@@ -10,7 +10,7 @@ import (
 	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
-	"kaas/meta/settingsfile"
+	"kaas/logstore/layout"
 	"kaas/registry/schemaids"
 )
 
@@ -36,8 +36,8 @@ func TestBackupsKeepTheSettingsThatTheVolumeLoses(t *testing.T) {
 				scope := schemaids.Scope(".")
 				testutil.Must(t, marksIn(home).Raise(schemaids.Marks{}, schemaids.Marks{scope: 7}))
 				backUp("orders")
-				testutil.Must(t, lose(filepath.Join(home, settingsfile.Name)))
-				testutil.Must(t, os.RemoveAll(filepath.Join(home, schemaids.Name)))
+				testutil.Must(t, lose(filepath.Join(home, layout.SettingsName)))
+				testutil.Must(t, os.RemoveAll(filepath.Join(home, layout.SchemaIDsName)))
 				backUp("payments")
 				c.end()
 

@@ -14,6 +14,7 @@ import (
 	"kaas/archive/backup"
 	"kaas/internal/testkit/membucket"
 	"kaas/internal/testkit/testutil"
+	"kaas/logstore/layout"
 	"kaas/meta/config"
 	"kaas/meta/settingsfile"
 )
@@ -138,7 +139,7 @@ func TestStartWithoutItsKeysIsRefused(t *testing.T) {
 	mustAskFor(t, standaloneIn(t, other+","+home, "log.retention.hours=1"), withAuthorizer)
 
 	// A second record hides from the early check which one counts.
-	testutil.Must(t, os.WriteFile(filepath.Join(other, settingsfile.Name), settingsfile.Record{}.Encode(), 0o644))
+	testutil.Must(t, os.WriteFile(filepath.Join(other, layout.SettingsName), settingsfile.Record{}.Encode(), 0o644))
 	if _, err := tryStart(t, loadConfig(t, "log.dirs="+other+","+home)); err == nil {
 		t.Fatal("the record of another directory has replaced that of the home")
 	}
@@ -165,7 +166,7 @@ func TestSettingsHoldInBothModes(t *testing.T) {
 func TestMissingAndDamagedSettings(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	name := filepath.Join(dir, settingsfile.Name)
+	name := filepath.Join(dir, layout.SettingsName)
 	startIn(t, dir, strongSettings...).end()
 	content, err := os.ReadFile(name)
 	testutil.Must(t, err)
@@ -183,7 +184,7 @@ func TestSettingsAreRecordedWhenTheVolumeWorksAgain(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	startIn(t, dir).end()
-	obstacle := filepath.Join(dir, settingsfile.Name+".tmp")
+	obstacle := filepath.Join(dir, layout.SettingsName+".tmp")
 	testutil.Must(t, os.MkdirAll(filepath.Join(obstacle, "kept"), 0o755))
 	c := startIn(t, dir, strongSettings...)
 	testutil.Must(t, os.RemoveAll(obstacle))

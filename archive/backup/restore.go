@@ -14,13 +14,12 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/limits"
-	"kaas/internal/lineage"
-	"kaas/internal/restorenote"
 	"kaas/internal/text"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
+	"kaas/meta/lineage"
 )
 
 // Verify reads the whole backup and checks its checksums. It names every damaged segment.
@@ -287,10 +286,10 @@ func (r *restorer) writeHome() error {
 	r.adjustSettings(files)
 	// Kubernetes accepts the volume in place of one that has not served since.
 	nowMs := time.Now().UnixMilli()
-	note := restorenote.Note{RestoredMs: nowMs, CutMs: r.from.Time.UnixMilli()}
+	note := lineage.RestoreNote{RestoredMs: nowMs, CutMs: r.from.Time.UnixMilli()}
 	files = append([]bucket.File{
 		{Path: layout.SupersedesName, Mode: 0o644, Content: lineage.EncodeTime(nowMs)},
-		{Path: restorenote.Name, Mode: 0o644, Content: note.Encode()},
+		{Path: layout.RestoreNoteName, Mode: 0o644, Content: note.Encode()},
 	}, files...)
 	if len(r.LogDirs) > 1 {
 		known := bucket.File{Path: layout.KnownDirsName, Mode: 0o644}

@@ -6,6 +6,7 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/vfs"
+	"kaas/logstore/layout"
 	"kaas/registry/schemaids"
 )
 
@@ -27,7 +28,7 @@ func appendMarks(files []file, marks schemaids.Marks) []file {
 func keepSchemaIDs(m *manifest, before []bucket.File) {
 	marks := schemaids.Marks{}
 	takeMark := func(f file) bool {
-		isMark := filepath.Dir(f.Path) == schemaids.Name
+		isMark := filepath.Dir(f.Path) == layout.SchemaIDsName
 		if isMark {
 			marks.AddFile(filepath.Base(f.Path))
 		}

@@ -6,6 +6,7 @@ import (
 
 	"kaas/archive/bucket"
 	"kaas/internal/vfs"
+	"kaas/logstore/layout"
 	"kaas/meta/settingsfile"
 )
 
@@ -13,7 +14,7 @@ import (
 func readSettings(home string, into *[]file) error {
 	content, err := settingsfile.ReadFile(vfs.VolumeAt(vfs.OS, home), home)
 	if content != nil {
-		*into = append(*into, file{settingsfile.Name, 0o644, content})
+		*into = append(*into, file{layout.SettingsName, 0o644, content})
 	}
 	return err
 }
@@ -21,7 +22,7 @@ func readSettings(home string, into *[]file) error {
 // keepSettings puts the backup's intact record in the place of a missing or damaged one. Without it,
 // a restored broker could start with a shorter retention.
 func (t *ledger) keepSettings(m *manifest, before []bucket.File) {
-	isIntact := func(f file) bool { return f.Path == settingsfile.Name && settingsfile.IsIntact(f.Content) }
+	isIntact := func(f file) bool { return f.Path == layout.SettingsName && settingsfile.IsIntact(f.Content) }
 	if slices.ContainsFunc(m.Files, isIntact) {
 		t.keepsSettings = false
 		return
@@ -30,11 +31,11 @@ func (t *ledger) keepSettings(m *manifest, before []bucket.File) {
 	if at < 0 {
 		return
 	}
-	m.Files = slices.DeleteFunc(m.Files, func(f file) bool { return f.Path == settingsfile.Name })
+	m.Files = slices.DeleteFunc(m.Files, func(f file) bool { return f.Path == layout.SettingsName })
 	m.Files = append(m.Files, file(before[at]))
 	if !t.keepsSettings {
 		t.logger.Warn("the record of the settings is missing or damaged, and the backup keeps its last intact one",
-			"file", filepath.Join(t.source.home(), settingsfile.Name))
+			"file", filepath.Join(t.source.home(), layout.SettingsName))
 	}
 	t.keepsSettings = true
 }
@@ -44,7 +45,7 @@ func (t *ledger) keepSettings(m *manifest, before []bucket.File) {
 func (r *restorer) adjustSettings(files []bucket.File) {
 	for i, f := range files {
 		switch {
-		case f.Path != settingsfile.Name:
+		case f.Path != layout.SettingsName:
 		case r.claims():
 			files[i].Content = settingsfile.WithBucket(f.Content, r.Bucket.String())
 		case r.Copy || r.BrokerURL == "":

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"kaas/internal/lineage"
 	"kaas/internal/objstore"
+	"kaas/meta/lineage"
 )
 
 // This file decides whether a volume may write to a prefix, and words the refusals.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"kaas/internal/limits"
-	"kaas/internal/lineage"
 	"kaas/internal/objstore"
 	"kaas/internal/vfs"
+	"kaas/meta/lineage"
 )
 
 const (

@@ -20,13 +20,13 @@ import (
 	"kaas/cluster/sharedvolume"
 	"kaas/cluster/trash"
 	"kaas/codec/batch"
-	"kaas/internal/restorenote"
 	"kaas/internal/text"
 	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/meta"
+	"kaas/meta/lineage"
 )
 
 // workName is the work directory in trash/. Backups skip it because of its suffix.
@@ -96,8 +96,8 @@ func (t target) noteRestoredSchemas(c *choice, cut time.Time) error {
 	if c.name != meta.SchemasTopic {
 		return nil
 	}
-	note := restorenote.Note{RestoredMs: time.Now().UnixMilli(), CutMs: cut.UnixMilli()}
-	path := filepath.Join(t.trash.Path, restorenote.TopicName(c.newID))
+	note := lineage.RestoreNote{RestoredMs: time.Now().UnixMilli(), CutMs: cut.UnixMilli()}
+	path := filepath.Join(t.trash.Path, lineage.TopicRestoreNoteName(c.newID))
 	return vfs.WriteFileAtomic(vfs.OS, path, t.trash.Path, note.Encode())
 }
 

@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
-	"kaas/internal/lineage"
 	"kaas/meta/config"
+	"kaas/meta/lineage"
 )
 
 // The types in this file describe a broker's Lease without Kubernetes' types, so that the server

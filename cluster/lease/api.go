@@ -6,12 +6,12 @@ import (
 
 	"kaas/auth"
 	"kaas/cluster/assignment"
-	"kaas/internal/lineage"
 	"kaas/kube/apistore"
 	"kaas/kube/cache"
 	"kaas/kube/client"
 	"kaas/kube/userkeys"
 	"kaas/meta/config"
+	"kaas/meta/lineage"
 	"kaas/obs"
 )
 

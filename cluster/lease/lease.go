@@ -29,9 +29,9 @@ import (
 	"kaas/cluster/assignment"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
-	"kaas/internal/lineage"
 	"kaas/kube/client"
 	"kaas/meta/config"
+	"kaas/meta/lineage"
 	"kaas/obs"
 )
 

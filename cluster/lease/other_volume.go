@@ -8,9 +8,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"kaas/internal/lineage"
 	"kaas/kube/client"
 	"kaas/meta/config"
+	"kaas/meta/lineage"
 )
 
 // brokerLeaseListTimeout is how long a starting broker waits for the API server to list the brokers' Leases.

@@ -11,8 +11,8 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/limits"
-	"kaas/internal/lineage"
 	"kaas/internal/testkit/testutil"
+	"kaas/meta/lineage"
 )
 
 // runningNode returns an assignment in which node 7 runs as incarnation 1.

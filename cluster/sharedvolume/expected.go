@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"kaas/internal/lineage"
+	"kaas/meta/lineage"
 )
 
 // checkExpected makes Open wait, before it has written anything, while the volumes are not those

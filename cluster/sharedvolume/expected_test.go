@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/lineage"
 	"kaas/internal/testkit/testutil"
+	"kaas/meta/lineage"
 )
 
 // describeTree changes with every write below dir.

@@ -13,7 +13,6 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/limits"
-	"kaas/internal/restorenote"
 	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
@@ -21,8 +20,6 @@ import (
 	"kaas/logstore/layout"
 	"kaas/logstore/volume"
 	"kaas/meta"
-	"kaas/meta/settingsfile"
-	"kaas/registry/schemaids"
 )
 
 // migrated is the incarnation that a plain log directory becomes.
@@ -198,7 +195,7 @@ func movesIn(e vfs.Entry) bool {
 		return false
 	case vfs.MarkName: // it belongs to the lock file
 		return false
-	case layout.SupersedesName, settingsfile.Name, restorenote.Name, schemaids.Name: // they are about the whole volume
+	case layout.SupersedesName, layout.SettingsName, layout.RestoreNoteName, layout.SchemaIDsName: // they are about the whole volume
 		return false
 	}
 	return isStoreFile(e) || isPartition(e) || e.Dir && slices.ContainsFunc(

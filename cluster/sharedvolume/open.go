@@ -15,10 +15,10 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/limits"
-	"kaas/internal/lineage"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/meta/lineage"
 	"kaas/obs"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/internal/limits"
-	"kaas/internal/lineage"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/meta/lineage"
 	"kaas/obs"
 )
 

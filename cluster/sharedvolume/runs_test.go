@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kaas/internal/lineage"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
+	"kaas/meta/lineage"
 )
 
 func copiesOf(t *testing.T, dirs []string) []string {

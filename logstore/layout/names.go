@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"kaas/internal/restorenote"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/journal"
@@ -64,6 +63,8 @@ const (
 	SettingsName = "kaas-settings"
 	// SchemaIDsName is the directory with the highest schema ids. Ours.
 	SchemaIDsName = "kaas-schema-ids"
+	// RestoreNoteName says when the volume was last restored. Ours.
+	RestoreNoteName = "kaas-restored"
 	// SupersedesName has the time up to which a restored or converted volume takes the place of the
 	// volume that Kubernetes remembers. Ours.
 	SupersedesName = "kaas-supersedes"
@@ -87,7 +88,7 @@ var OwnNames = map[string]bool{
 	HighWatermarkName: true, EndStateName: true, checkpoint.ProducerIDsName: true, ResourcesName: true, TrashName: true,
 	CleanedToName: true, journal.Names[0]: true, journal.Names[1]: true, "bootstrap.checkpoint": true, KnownDirsName: true, ProbeName: true,
 	LocalResourcesName: true, InventoryName: true, KubernetesName: true, IncomingName: true, FenceName: true, SizesName: true,
-	KafkaMetadataName: true, ImportedMetadataName: true, SupersedesName: true, restorenote.Name: true,
+	KafkaMetadataName: true, ImportedMetadataName: true, SupersedesName: true, RestoreNoteName: true,
 	SettingsName: true, SchemaIDsName: true,
 }
 

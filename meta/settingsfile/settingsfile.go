@@ -16,9 +16,6 @@ import (
 	"kaas/logstore/layout"
 )
 
-// Name is the file in the home directory, or in the root of a cluster's home volume.
-const Name = layout.SettingsName
-
 // The keys that a restore changes.
 const (
 	BucketKey        = "object.storage.url"
@@ -55,7 +52,7 @@ func IsIntact(content []byte) bool {
 
 // ReadFile returns the bytes of a directory's record, or nil if it has none.
 func ReadFile(v vfs.Volume, dir string) ([]byte, error) {
-	content, err := v.ReadFile(filepath.Join(dir, Name), limits.ConfigFileBytes)
+	content, err := v.ReadFile(filepath.Join(dir, layout.SettingsName), limits.ConfigFileBytes)
 	if vfs.IsAbsent(err) {
 		return nil, nil
 	}
@@ -73,7 +70,7 @@ func Read(v vfs.Volume, dir string) (Record, error) {
 	}
 	r, ok := decode(content)
 	if !ok {
-		return nil, fmt.Errorf("%s %w", filepath.Join(dir, Name), ErrDamaged)
+		return nil, fmt.Errorf("%s %w", filepath.Join(dir, layout.SettingsName), ErrDamaged)
 	}
 	return r, nil
 }

@@ -19,9 +19,6 @@ import (
 	"kaas/logstore/layout"
 )
 
-// Name is the directory in the home directory, or in the root of a cluster's home volume.
-const Name = layout.SchemaIDsName
-
 const (
 	// All is the scope of a gap, which all contexts leave.
 	All = "all"
@@ -61,7 +58,7 @@ func (m Marks) AddFile(name string) {
 // Paths returns the files of the marks in order, relative to the home directory.
 func (m Marks) Paths() (paths []string) {
 	for scope, id := range m {
-		paths = append(paths, filepath.Join(Name, fileName(scope, id)))
+		paths = append(paths, filepath.Join(layout.SchemaIDsName, fileName(scope, id)))
 	}
 	slices.Sort(paths)
 	return paths
@@ -76,7 +73,9 @@ type Dir struct {
 }
 
 // At returns the directory in a home directory. It is created with the first mark.
-func At(volume vfs.Volume, home string) *Dir { return &Dir{volume, filepath.Join(home, Name)} }
+func At(volume vfs.Volume, home string) *Dir {
+	return &Dir{volume, filepath.Join(home, layout.SchemaIDsName)}
+}
 
 // Read returns the present marks. It ignores other files.
 func (d *Dir) Read() (Marks, error) {

@@ -7,6 +7,7 @@ import (
 
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
+	"kaas/logstore/layout"
 )
 
 func read(t *testing.T, d *Dir) Marks {
@@ -34,7 +35,7 @@ func TestReplacedLeaderCannotLowerAMark(t *testing.T) {
 		t.Errorf("the files are %v: %v", entries, err)
 	}
 	testutil.Must(t, d.Raise(replaced, Marks{All: 2}))
-	if paths := read(t, d).Paths(); !slices.Equal(paths, []string{Name + "/all.3"}) {
+	if paths := read(t, d).Paths(); !slices.Equal(paths, []string{layout.SchemaIDsName + "/all.3"}) {
 		t.Errorf("the marks are %v", paths)
 	}
 }

@@ -12,11 +12,11 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/limits"
-	"kaas/internal/restorenote"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/meta"
+	"kaas/meta/lineage"
 	"kaas/registry"
 	"kaas/registry/state"
 )
@@ -208,14 +208,14 @@ func TestIDsAreSkippedOnceForEachLoss(t *testing.T) {
 	d := c.newDisk().add(written(t, "a", 1))
 	const gap = limits.RegistrySkippedIDs
 	for i, step := range []struct {
-		restored *restorenote.Note
+		restored *lineage.RestoreNote
 		id       int32
 	}{
 		{nil, 2},
-		{&restorenote.Note{CutMs: 1000, RestoredMs: 1001}, 3 + gap},
-		{&restorenote.Note{CutMs: 1000, RestoredMs: 1001}, 4 + gap},
-		{&restorenote.Note{CutMs: 1000, RestoredMs: 64000}, 5 + 9*gap + 63},
-		{&restorenote.Note{CutMs: 61000, RestoredMs: 1000}, 6 + 10*gap + 63}, // a clock that is behind
+		{&lineage.RestoreNote{CutMs: 1000, RestoredMs: 1001}, 3 + gap},
+		{&lineage.RestoreNote{CutMs: 1000, RestoredMs: 1001}, 4 + gap},
+		{&lineage.RestoreNote{CutMs: 1000, RestoredMs: 64000}, 5 + 9*gap + 63},
+		{&lineage.RestoreNote{CutMs: 61000, RestoredMs: 1000}, 6 + 10*gap + 63}, // a clock that is behind
 	} {
 		n := c.start(func(o *Options) { o.Restored = step.restored }).lead(d)
 		n.register(fmt.Sprint("s", i), step.id)
@@ -227,11 +227,11 @@ func TestTopicThatIsRestoredBehindARunningRegistrySkipsIDs(t *testing.T) {
 	c := newCluster(t)
 	var readable atomic.Bool
 	n := c.start(func(o *Options) {
-		o.TopicRestores = func(id meta.UUID) ([]restorenote.Note, error) {
+		o.TopicRestores = func(id meta.UUID) ([]lineage.RestoreNote, error) {
 			if id != firstID || !readable.Load() {
 				return nil, errors.New("unreadable")
 			}
-			return []restorenote.Note{{CutMs: 1000, RestoredMs: 4000}}, nil
+			return []lineage.RestoreNote{{CutMs: 1000, RestoredMs: 4000}}, nil
 		}
 	})
 	d := c.newDisk().add(written(t, "a", 1))

@@ -25,10 +25,10 @@ import (
 
 	"kaas/coord"
 	"kaas/internal/clock"
-	"kaas/internal/restorenote"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/meta/lineage"
 	"kaas/netio/peer"
 	"kaas/registry"
 	"kaas/registry/schemaids"
@@ -57,9 +57,9 @@ type Options struct {
 	// IDs has the highest ids outside the topic. It is nil if nothing outlives the broker.
 	IDs *schemaids.Dir
 	// Restored is the last restore of the volume, or nil.
-	Restored *restorenote.Note
-	// TopicRestores is restorenote.ReadTopic. A topic can be restored while the broker runs.
-	TopicRestores func(meta.UUID) ([]restorenote.Note, error)
+	Restored *lineage.RestoreNote
+	// TopicRestores is lineage.ReadTopicRestoreNotes. A topic can be restored while the broker runs.
+	TopicRestores func(meta.UUID) ([]lineage.RestoreNote, error)
 	// Cluster is nil outside cluster mode.
 	Cluster *Cluster
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"kaas/internal/restorenote"
+	"kaas/meta/lineage"
 	"kaas/registry/state"
 )
 
@@ -35,7 +35,7 @@ func (p *local) rollbacks() (all []state.Rollback, err error) {
 	return all, nil
 }
 
-func rollbackOf(n restorenote.Note) state.Rollback {
+func rollbackOf(n lineage.RestoreNote) state.Rollback {
 	return state.Rollback{
 		Event:   "restore at " + time.UnixMilli(n.RestoredMs).UTC().Format(time.RFC3339Nano),
 		Seconds: (n.RestoredMs - n.CutMs) / 1000,

@@ -7,6 +7,7 @@ import (
 
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
+	"kaas/logstore/layout"
 	"kaas/meta/settingsfile"
 )
 
@@ -17,7 +18,7 @@ const remedySettings = "Put back a copy of this file. Or make sure that the conf
 // Earlier releases, and all directories but the home, have no such file.
 func (r *run) checkSettings(s *survey) {
 	for _, root := range r.roots {
-		name := filepath.Join(root, settingsfile.Name)
+		name := filepath.Join(root, layout.SettingsName)
 		switch content, err := vfs.ReadFile(r.fs, name, limits.ConfigFileBytes); {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:

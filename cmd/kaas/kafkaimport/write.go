@@ -107,7 +107,7 @@ func (p *plan) recordSettings() error {
 		record["authorizer.class.name"] = config.StandardAuthorizer
 	}
 	home := p.node.home.path
-	return vfs.WriteFileAtomic(vfs.OS, filepath.Join(home, settingsfile.Name), home, record.Encode())
+	return vfs.WriteFileAtomic(vfs.OS, filepath.Join(home, layout.SettingsName), home, record.Encode())
 }
 
 func (p *plan) publish() error { return p.node.home.rename(stagingName, layout.ResourcesName) }
@@ -151,7 +151,7 @@ func (p *plan) blockKafka() error {
 
 func (p *plan) keepOwner() error {
 	for _, dir := range p.node.dirs {
-		for _, name := range []string{layout.LockName, checkpoint.ProducerIDsName, layout.KnownDirsName, settingsfile.Name} {
+		for _, name := range []string{layout.LockName, checkpoint.ProducerIDsName, layout.KnownDirsName, layout.SettingsName} {
 			if err := dir.own(filepath.Join(dir.path, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}

@@ -1,4 +1,5 @@
 // Package lineage compares a volume with what the bucket or Kubernetes remembers of its cluster.
+// It also has the note that a restore leaves on a volume.
 //
 // All copies of a volume have the same cluster id, so the id cannot tell the current one from a
 // snapshot or a clone. Each writer therefore works in a run with a random name: a broker's process
