@@ -22,8 +22,6 @@ const (
 	// createdByAnnotation marks the KafkaUsers that the broker may remove.
 	createdByAnnotation = "kaas.io/created-by"
 	createdByBroker     = "broker"
-
-	clusterLabel = "kaas.io/cluster"
 )
 
 // userChange edits a KafkaUser in place. It may be called several times, each with a fresh copy.
@@ -87,7 +85,7 @@ func (a *Admin) removable(user *meta.KafkaUser) bool {
 		return false
 	}
 	for key := range user.Metadata.Labels {
-		if key != clusterLabel {
+		if key != meta.ClusterLabel {
 			return false
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/auth/quota"
 	"kaas/auth/scram"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/filestore"
@@ -143,7 +144,7 @@ func TestDirectoryFollowsResources(t *testing.T) {
 	}
 	stored, err = store.Patch(ctx, meta.KindUser, "a-copy", []byte(`{"spec":{"quotas":{"requestPercentage":5}}}`))
 	awaited(t, d, stored, err) // the watch is in order, so the deletion is in force, too
-	if may("alice", "t") || d.Credential("alice") != nil || d.Account("alice").Quotas[QuotaRequestPercentage] != 5 {
+	if may("alice", "t") || d.Credential("alice") != nil || d.Account("alice").Quotas[quota.RequestPercentage] != 5 {
 		t.Error("something of a deleted user is left")
 	}
 }
@@ -203,7 +204,7 @@ func TestParseUserRefuses(t *testing.T) {
 	user, err := ParseUser(userFrom(t, "u", `{"userName":"CN=u","authentication":{"type":"tls"},"quotas":{"producerMaxByteRatePerBroker":1e6,"requestPercentage":12.5},
 		"authorization":{"acls":[{"resource":{"type":"cluster"},"operations":["DESCRIBE_CONFIGS","AlterConfigs"],"host":"10.0.0.1"},
 			{"resource":{"type":"transactionalId","name":"x","patternType":"prefix"},"operations":["Write"],"type":"deny"}]}}`))
-	if err != nil || user.Name != "CN=u" || user.Quotas[QuotaProducerByteRate] != 1e6 || user.Quotas[QuotaRequestPercentage] != 12.5 {
+	if err != nil || user.Name != "CN=u" || user.Quotas[quota.ProducerByteRate] != 1e6 || user.Quotas[quota.RequestPercentage] != 12.5 {
 		t.Fatalf("%+v, %v", user, err)
 	}
 	want := []Binding{

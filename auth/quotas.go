@@ -10,15 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"kaas/auth/quota"
 	"kaas/meta"
-)
-
-// Quota keys as they travel on the wire (Kafka's QuotaConfig).
-const (
-	QuotaProducerByteRate       = "producer_byte_rate"
-	QuotaConsumerByteRate       = "consumer_byte_rate"
-	QuotaRequestPercentage      = "request_percentage"
-	QuotaControllerMutationRate = "controller_mutation_rate"
 )
 
 type quotaSpec struct {
@@ -61,8 +54,8 @@ func specQuotas(part map[string]any) (map[string]float64, error) {
 	}
 	var quotas map[string]float64
 	for key, value := range map[string]*float64{
-		QuotaProducerByteRate: spec.Producer, QuotaConsumerByteRate: spec.Consumer,
-		QuotaRequestPercentage: spec.Percentage, QuotaControllerMutationRate: spec.MutationRate,
+		quota.ProducerByteRate: spec.Producer, quota.ConsumerByteRate: spec.Consumer,
+		quota.RequestPercentage: spec.Percentage, quota.ControllerMutationRate: spec.MutationRate,
 	} {
 		if value == nil {
 			continue
@@ -109,10 +102,10 @@ func readQuota(part string, into map[string]float64) error {
 	}
 	key = strings.TrimSpace(key)
 	switch key {
-	case QuotaProducerByteRate, QuotaConsumerByteRate, QuotaRequestPercentage, QuotaControllerMutationRate:
+	case quota.ProducerByteRate, quota.ConsumerByteRate, quota.RequestPercentage, quota.ControllerMutationRate:
 	default:
 		return fmt.Errorf("%.100q is not a quota; valid keys are %s, %s, %s and %s", key,
-			QuotaProducerByteRate, QuotaConsumerByteRate, QuotaRequestPercentage, QuotaControllerMutationRate)
+			quota.ProducerByteRate, quota.ConsumerByteRate, quota.RequestPercentage, quota.ControllerMutationRate)
 	}
 	if _, twice := into[key]; twice {
 		return errors.New(key + " is given twice")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"kaas/auth/quota"
 	"kaas/meta"
 )
 
@@ -19,8 +20,8 @@ func TestParseQuotaOverride(t *testing.T) {
 		return ParseQuotaOverride(user)
 	}
 	for text, want := range map[string]map[string]float64{
-		"producer_byte_rate=1":                                  {QuotaProducerByteRate: 1},
-		" request_percentage = 12.5 , consumer_byte_rate=1e6\n": {QuotaRequestPercentage: 12.5, QuotaConsumerByteRate: 1e6},
+		"producer_byte_rate=1":                                  {quota.ProducerByteRate: 1},
+		" request_percentage = 12.5 , consumer_byte_rate=1e6\n": {quota.RequestPercentage: 12.5, quota.ConsumerByteRate: 1e6},
 	} {
 		if got, err := parse(text); err != nil || !maps.Equal(got, want) {
 			t.Errorf("%q: %v, %v", text, got, err)
@@ -37,7 +38,7 @@ func TestParseQuotaOverride(t *testing.T) {
 			t.Errorf("%.100q: %v, %.500v", text, got, err)
 		}
 	}
-	for _, values := range []map[string]float64{{QuotaProducerByteRate: 1<<62 + 1<<12, QuotaConsumerByteRate: 0.1, QuotaRequestPercentage: 1e-300}, {QuotaRequestPercentage: 1.7976931348623157e308}} {
+	for _, values := range []map[string]float64{{quota.ProducerByteRate: 1<<62 + 1<<12, quota.ConsumerByteRate: 0.1, quota.RequestPercentage: 1e-300}, {quota.RequestPercentage: 1.7976931348623157e308}} {
 		if got, err := parse(FormatQuotaOverride(values)); err != nil || !maps.Equal(got, values) {
 			t.Errorf("%v became %v, %v", values, got, err)
 		}
@@ -71,30 +72,30 @@ func TestDirectoryFollowsQuotaOverrides(t *testing.T) {
 		}
 	}
 	annotate(`"producer_byte_rate=7"`)
-	expect(map[string]float64{QuotaProducerByteRate: 7})
+	expect(map[string]float64{quota.ProducerByteRate: 7})
 	patch(`{"spec":{"quotas":{"requestPercentage":6}}}`)
-	expect(map[string]float64{QuotaProducerByteRate: 7})
+	expect(map[string]float64{quota.ProducerByteRate: 7})
 	annotate(`""`)
-	expect(map[string]float64{QuotaProducerByteRate: 7})
+	expect(map[string]float64{quota.ProducerByteRate: 7})
 	annotate(`null`)
-	expect(map[string]float64{QuotaRequestPercentage: 6})
+	expect(map[string]float64{quota.RequestPercentage: 6})
 	annotate(`"producer_byte_rate=7"`)
 	annotate(`"nonsense"`)
-	expect(map[string]float64{QuotaProducerByteRate: 7})
+	expect(map[string]float64{quota.ProducerByteRate: 7})
 	patch(`{"spec":{"quotas":{"requestPercentage":8}}}`) // is taken, beside the nonsense
-	expect(map[string]float64{QuotaProducerByteRate: 7})
-	if again := startDirectory(t, store).Account("alice"); again.QuotasInForce()[QuotaRequestPercentage] != 8 || len(again.ACLs) != 2 {
+	expect(map[string]float64{quota.ProducerByteRate: 7})
+	if again := startDirectory(t, store).Account("alice"); again.QuotasInForce()[quota.RequestPercentage] != 8 || len(again.ACLs) != 2 {
 		t.Errorf("after a start with a bad override: %+v", again.User)
 	}
 	annotate(`null`)
-	expect(map[string]float64{QuotaRequestPercentage: 8})
+	expect(map[string]float64{quota.RequestPercentage: 8})
 	annotate(`"consumer_byte_rate=9"`)
 	patch(`{"spec":{"quotas":{"requestPercentage":-1}}}`) // a spec that is refused
-	expect(map[string]float64{QuotaConsumerByteRate: 9})
+	expect(map[string]float64{quota.ConsumerByteRate: 9})
 	annotate(`"consumer_byte_rate=10"`)
-	expect(map[string]float64{QuotaConsumerByteRate: 10})
+	expect(map[string]float64{quota.ConsumerByteRate: 10})
 	annotate(`null`)
-	expect(map[string]float64{QuotaRequestPercentage: 8})
+	expect(map[string]float64{quota.RequestPercentage: 8})
 
 	// Who waits for an edit is not held up by a later one.
 	annotated := func(value, version string) observation {

@@ -3,7 +3,7 @@ package codec
 import "github.com/twmb/franz-go/pkg/kmsg"
 
 // unsupportedVersion is Kafka's error UNSUPPORTED_VERSION, the one error that
-// this room answers itself.
+// this package answers itself.
 const unsupportedVersion = 35
 
 // Feature is a level-numbered feature of KIP-584.

@@ -5,20 +5,21 @@ import (
 	"sync/atomic"
 )
 
-// AppendEntry is a request in a Queue.
+// AppendEntry is a request in an AppendQueue.
 type AppendEntry interface {
 	// Run makes the request take effect. It may block, and must not panic.
 	Run()
 }
 
-// AppendQueue keeps the order among the Appends of one connection, which the Gate lets overlap.
+// AppendQueue keeps the order among the Produce requests of one connection, which its OrderGate
+// lets overlap.
 //
 // While the queue is empty, the event loop lets a request take effect at once. It pushes a request
 // that has to wait, and every request that finds the queue not empty. One goroutine, which lives
 // while there are entries, runs them in order.
 //
-// An entry keeps its Ticket, so the Gate holds back the requests of other classes, and they never
-// enter the queue. The zero value is empty.
+// An entry keeps its OrderTicket, so the gate holds back the requests of other classes, and they
+// never enter the queue. The zero value is empty.
 type AppendQueue struct {
 	// busy is set while the goroutine lives. It is written under mu.
 	busy atomic.Bool

@@ -82,7 +82,7 @@ func (r *configResources[T]) desired(c T, check func(values map[string]string) e
 			before = withoutDeletion(before, true)
 			r.accepted[c.Meta().UID] = before
 		}
-		return meta.ConfigStatus{Config: maps.Clone(before), Conditions: ready("False", reasonUnresolved, unresolvedMessage(unresolved, forBroker))}
+		return meta.ConfigStatus{Config: maps.Clone(before), Conditions: ready("False", meta.ReasonUnresolved, unresolvedMessage(unresolved, forBroker))}
 	}
 	for key, value := range values {
 		values[key] = strings.TrimSpace(value)

@@ -59,7 +59,7 @@ func (r *Reconciler) desired(topic *meta.KafkaTopic) meta.KafkaTopicStatus {
 	}
 	if unresolved {
 		next.Config = withoutDeletion(next.Config, false)
-		return refused(topic, next, reasonUnresolved, unresolvedMessage(topic.Spec.Unresolved, true))
+		return refused(topic, next, meta.ReasonUnresolved, unresolvedMessage(topic.Spec.Unresolved, true))
 	}
 	next.Conditions = r.servingCondition(topic, &next)
 	return next

@@ -7,9 +7,6 @@ import (
 	"strings"
 )
 
-// reasonUnresolved is the reason of Ready=False for a spec with entries in spec.unresolved.
-const reasonUnresolved = "UnresolvedField"
-
 // unresolvedMessage describes such a spec. paused: withoutDeletion applies to it.
 func unresolvedMessage(unresolved []string, paused bool) string {
 	message := strings.Join(unresolved, ", ") + "; until the manifest is corrected, changes of the spec are not applied"

@@ -335,7 +335,7 @@ func (r *UserReconciler) checkSpec(user *meta.KafkaUser) *refusal {
 		if outside {
 			return &refusal{meta.ReasonOutsidePrefixes, message}
 		}
-		return &refusal{reasonUnresolved, message}
+		return &refusal{meta.ReasonUnresolved, message}
 	}
 	if err := r.options.Check(user); err != nil {
 		return &refusal{"InvalidSpec", err.Error()}

@@ -5,7 +5,14 @@ import (
 	"time"
 )
 
-// The reconcilers of all kinds treat conditions alike.
+// Reasons of Ready=False that several kinds have.
+const (
+	// ReasonOutsidePrefixes is for what kubernetes.namespace.prefixes refuses. For a user's ACL it
+	// begins the first entry of spec.unresolved, followed by ": ".
+	ReasonOutsidePrefixes = "OutsidePrefixes"
+	// ReasonUnresolved is for a spec with entries in spec.unresolved.
+	ReasonUnresolved = "UnresolvedField"
+)
 
 // StampConditions carries over conditions of other writers and the transition
 // times of conditions whose status did not change.
@@ -34,8 +41,7 @@ func SameCondition(a, b Condition) bool {
 	return sameTime && a == b
 }
 
-// LogReady says that a spec is refused, for another reason than before, or in force
-// again.
+// LogReady logs that a spec is refused for a new reason, or that it is in force again.
 func LogReady(logger *slog.Logger, resource string, before, after []Condition) {
 	old, now := FindCondition(before, ConditionReady), FindCondition(after, ConditionReady)
 	switch {

@@ -178,3 +178,6 @@ func configText(value any) (string, error) {
 		return "", fmt.Errorf("want a string, number, boolean or list, not %T", value)
 	}
 }
+
+// ClusterLabel ties a resource to the cluster whose kubernetes.cluster.name is its value.
+const ClusterLabel = "kaas.io/cluster"

@@ -200,8 +200,8 @@ type TopicInForce struct {
 // Internal says that the broker made the topic for itself.
 func (t *KafkaTopic) Internal() bool { return t.Metadata.Labels[InternalLabel] == "true" }
 
-// KafkaUser is a principal as a resource. Its spec is kept as it was written
-// until the rooms that read it are there.
+// KafkaUser is a principal as a resource. Its spec is kept as it was written, and package auth
+// parses it.
 type KafkaUser struct {
 	APIVersion string          `json:"apiVersion"`
 	Kind       Kind            `json:"kind"`

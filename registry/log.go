@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kaas/internal/limits"
+	"kaas/meta"
 	"kaas/registry/state"
 )
 
@@ -87,7 +88,7 @@ func (s *Service) submitPart(ctx context.Context, change []byte) (state.Result, 
 	}
 	result, err := state.DecodeResult(answer)
 	if err != nil {
-		return result, refuse(state.CodeForwarding, "The answer of the leader of %s is unreadable: %v.", state.Topic, err)
+		return result, refuse(state.CodeForwarding, "The answer of the leader of %s is unreadable: %v.", meta.SchemasTopic, err)
 	}
 	return result, refused(result.Refusal)
 }

@@ -8,6 +8,7 @@ import (
 
 	"kaas/archive/backup"
 	"kaas/archive/bucket"
+	"kaas/cluster/assignment"
 	"kaas/internal/contain"
 	"kaas/internal/objstore"
 	"kaas/obs"
@@ -22,23 +23,12 @@ const (
 	backupMessageBytes = 1000
 )
 
-// backupReport is a broker's view of the continuous backup. The console and the broker's Lease have
-// types with the same fields.
-type backupReport struct {
-	URL string
-	// Active says that this broker runs the archiver. Otherwise the other fields are empty.
-	Active  bool
-	LastCut time.Time
-	// Reason is one word; Message says what is wrong, and is empty if nothing is.
-	Reason, Message string
-}
-
 // backupReport returns nil without a bucket. Any goroutine may call it after openBucket.
-func (s *Server) backupReport() *backupReport {
+func (s *Server) backupReport() *assignment.BackupStatus {
 	if s.bucket == nil {
 		return nil
 	}
-	report := &backupReport{URL: s.config.ObjectStorageURL}
+	report := &assignment.BackupStatus{URL: s.config.ObjectStorageURL}
 	if archiver := s.archiver.Load(); archiver != nil {
 		status := archiver.Status()
 		report.Active, report.LastCut = true, cmp.Or(status.LastCut, status.NotedCut)

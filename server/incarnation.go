@@ -99,7 +99,7 @@ func (m *clusterMode) prepareStore(ctx context.Context, s *Server, options *logs
 		Config: cfg, ClusterID: i.pool.ClusterID(), Version: s.version, Addr: s.Addr, Logger: s.logger,
 		Incarnation: i.ID, FenceRead: i.fenceRead, Unused: i.unused, Marks: i.run.Marks,
 		VolumeWritten: i.run.Written, Assignment: i.log.Current,
-		Backup: func() *assignment.BackupStatus { return (*assignment.BackupStatus)(s.backupReport()) },
+		Backup: s.backupReport,
 
 		ResourceBytes: s.memory.Resources.LimitBytes(),
 	}

@@ -20,6 +20,7 @@ import (
 	"kaas/logstore"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/meta"
 )
 
 // This file has the archiver beside a real log store, and beside a broker that is faster than a cut.
@@ -200,7 +201,7 @@ func prepared(topic string) []byte {
 
 func TestCutIncludesANewPartitionThatATransactionNames(t *testing.T) {
 	f := newFixture(t)
-	f.append(transactionsTopic+"-0", 0, nil)
+	f.append(meta.TransactionStateTopic+"-0", 0, nil)
 	a := archive(t, nil, f.data)
 	a.follows()
 	var located, ended int64
@@ -212,7 +213,7 @@ func TestCutIncludesANewPartitionThatATransactionNames(t *testing.T) {
 		if located >= 2 && ended < located-1 && ended < 4 {
 			topic := fmt.Sprint("new", ended)
 			f.append(topic+"-0", 0, batches(0, 1))
-			f.append(transactionsTopic+"-0", 0, oneBatch(ended, []byte("id"), prepared(topic)))
+			f.append(meta.TransactionStateTopic+"-0", 0, oneBatch(ended, []byte("id"), prepared(topic)))
 			ended++
 		}
 	}}
@@ -223,7 +224,7 @@ func TestCutIncludesANewPartitionThatATransactionNames(t *testing.T) {
 
 func TestHoldEndsTheSearchForACut(t *testing.T) {
 	f := newFixture(t)
-	f.append(transactionsTopic+"-0", 0, nil)
+	f.append(meta.TransactionStateTopic+"-0", 0, nil)
 	a := archive(t, nil, f.data)
 	var held bool
 	var holds, ended int64
@@ -235,7 +236,7 @@ func TestHoldEndsTheSearchForACut(t *testing.T) {
 	a.term.source = hooked{source: a.term.source, beforeRead: func() {
 		if !held {
 			f.append("orders-0", 3, batches(5+ended, 6+ended))
-			f.append(transactionsTopic+"-0", 0, oneBatch(ended, []byte("id"), prepared("orders")))
+			f.append(meta.TransactionStateTopic+"-0", 0, oneBatch(ended, []byte("id"), prepared("orders")))
 			ended++
 		}
 	}}

@@ -14,6 +14,7 @@ import (
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore"
 	"kaas/logstore/layout"
+	"kaas/meta"
 )
 
 func (a *archived) outage() {
@@ -34,7 +35,7 @@ func TestCutAfterAMissedCompactionHasAllOfIt(t *testing.T) {
 		},
 	}
 	remains := map[string][]byte{"a gap": nil, "an empty batch": batch.AppendEmpty(nil, batches(6, 7))}
-	for _, topic := range []string{"keys", offsetsTopic, transactionsTopic, sharesTopic} {
+	for _, topic := range []string{"keys", meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic} {
 		for how, pause := range pauses {
 			for what, rest := range remains {
 				t.Run(topic+"/"+how+"/"+what, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/limits"
 	"kaas/logstore/layout"
-	"kaas/registry/state"
+	"kaas/meta"
 )
 
 const (
@@ -22,12 +22,6 @@ const (
 	// backupNetworkReaders is how many log ends are read at once from a network volume. A shorter
 	// round is more likely to see no transaction end.
 	backupNetworkReaders = 64
-)
-
-const (
-	offsetsTopic      = "__consumer_offsets"
-	transactionsTopic = "__transaction_state"
-	sharesTopic       = "__share_group_state"
 )
 
 // cut finds log ends that a crash of all brokers could have left. The logs are read one after the
@@ -80,13 +74,13 @@ func (c *cut) use(logs map[string]*partitionLog) {
 	c.schemas = nil
 	for name, l := range logs {
 		switch topic, _, _ := layout.ParsePartitionDir(name); topic {
-		case transactionsTopic:
+		case meta.TransactionStateTopic:
 			c.transactions = append(c.transactions, l)
-		case offsetsTopic:
+		case meta.ConsumerOffsetsTopic:
 			c.offsets = append(c.offsets, l)
-		case sharesTopic:
+		case meta.ShareGroupStateTopic:
 			c.shares = append(c.shares, l)
-		case state.Topic:
+		case meta.SchemasTopic:
 			c.schemas = append(c.schemas, l)
 		default:
 			c.data = append(c.data, l)
@@ -232,7 +226,7 @@ func (c *cut) seeTransaction(r *batch.Record) {
 func (c *cut) seeOffset(r *batch.Record) {
 	var key kmsg.OffsetCommitKey
 	if key.ReadFrom(r.Key) == nil && (key.Version == 0 || key.Version == 1) { // other versions are group state
-		if key.Topic != offsetsTopic && key.Topic != transactionsTopic && key.Topic != sharesTopic {
+		if key.Topic != meta.ConsumerOffsetsTopic && key.Topic != meta.TransactionStateTopic && key.Topic != meta.ShareGroupStateTopic {
 			c.mark(layout.PartitionDir(key.Topic, key.Partition))
 		}
 	}
@@ -301,7 +295,7 @@ func (c *cut) takeNeeded(names []string) bool {
 	needed := false
 	for _, name := range names {
 		topic, _, _ := layout.ParsePartitionDir(name)
-		needed = needed || c.all || c.needed[name] || topic == transactionsTopic || topic == state.Topic
+		needed = needed || c.all || c.needed[name] || topic == meta.TransactionStateTopic || topic == meta.SchemasTopic
 	}
 	c.all = false
 	clear(c.needed)

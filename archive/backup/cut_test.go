@@ -12,14 +12,15 @@ import (
 
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
+	"kaas/meta"
 )
 
 // While the last log is opened, a transaction ends that has written to the logs read before it.
 func TestCutReadsAgainWhatATransactionDependsOn(t *testing.T) {
-	const transactions, offsets = transactionsTopic + "-0", offsetsTopic + "-0"
+	const transactions, offsets = meta.TransactionStateTopic + "-0", meta.ConsumerOffsetsTopic + "-0"
 	for name, ending := range map[string]kmsg.TxnMetadataValue{
 		"its records, and those that its offsets name": {State: kmsg.TransactionStatePrepareCommit, Topics: []kmsg.TxnMetadataValueTopic{
-			{Topic: offsetsTopic, Partitions: []int32{0}}, {Topic: "out", Partitions: []int32{0}}}},
+			{Topic: meta.ConsumerOffsetsTopic, Partitions: []int32{0}}, {Topic: "out", Partitions: []int32{0}}}},
 		"the markers of an earlier decision": {State: kmsg.TransactionStateCompleteCommit},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -60,7 +61,7 @@ func TestCutReadsAgainWhatATransactionDependsOn(t *testing.T) {
 
 func TestHoldsOfSuccessiveCutsAreApart(t *testing.T) {
 	f := newFixture(t)
-	f.append(transactionsTopic+"-0", 0, nil)
+	f.append(meta.TransactionStateTopic+"-0", 0, nil)
 	a := archive(t, nil, f.data)
 	a.round()
 	var holds []time.Time
@@ -75,7 +76,7 @@ func TestHoldsOfSuccessiveCutsAreApart(t *testing.T) {
 	var end, until int64
 	a.term.source = hooked{source: a.term.source, beforeRead: func() {
 		if end < until {
-			f.append(transactionsTopic+"-0", 0, oneBatch(end, []byte("id"), ending.AppendTo(nil)))
+			f.append(meta.TransactionStateTopic+"-0", 0, oneBatch(end, []byte("id"), ending.AppendTo(nil)))
 			end++
 		}
 	}, change: func(*place) {}}

@@ -13,6 +13,7 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/meta"
 )
 
 // giveUpLogDirectory empties the log directory of t-0, which is not the home directory.
@@ -79,10 +80,10 @@ func TestRestoredVolumeContinuesTheDirectory(t *testing.T) {
 }
 
 func TestCoordinatorThatBeginsAgainHoldsUpNoOtherPartition(t *testing.T) {
-	f, offsets := newFixture(t), offsetsTopic+"-0"
+	f, offsets := newFixture(t), meta.ConsumerOffsetsTopic+"-0"
 	f.append(offsets, 0, batches(0, 3))
 	var points checkpoint.Offsets
-	points.Add(offsetsTopic, 0, 3)
+	points.Add(meta.ConsumerOffsetsTopic, 0, 3)
 	testutil.Must(t, points.Write(vfs.OS, f.data, layout.RecoveryPointName))
 	f.take(len(batches(0, 5)) + len(batches(0, 3)))
 	f.append("orders-0", 3, batches(5, 6))

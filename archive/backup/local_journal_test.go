@@ -14,6 +14,7 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore/journal"
 	"kaas/logstore/layout"
+	"kaas/meta"
 )
 
 // buffering is a broker that commits to its journal, and writes to its logs only in flush.
@@ -144,11 +145,11 @@ func TestArchiverReadsTheJournalOnlyIfAFlushFails(t *testing.T) {
 
 // A transaction ends before each step of a cut in turn, and only one of its logs is written.
 func TestCutIsWholeWhileLogsLagByDifferentAmounts(t *testing.T) {
-	const transactions, offsets = transactionsTopic + "-0", offsetsTopic + "-0"
+	const transactions, offsets = meta.TransactionStateTopic + "-0", meta.ConsumerOffsetsTopic + "-0"
 	ending := kmsg.TxnMetadataValue{
 		State: kmsg.TransactionStatePrepareCommit,
 		Topics: []kmsg.TxnMetadataValueTopic{
-			{Topic: offsetsTopic, Partitions: []int32{0}},
+			{Topic: meta.ConsumerOffsetsTopic, Partitions: []int32{0}},
 			{Topic: "out", Partitions: []int32{0}},
 		},
 	}

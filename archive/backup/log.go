@@ -19,6 +19,7 @@ import (
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
+	"kaas/meta"
 )
 
 // partitionLog follows the log of one partition.
@@ -439,7 +440,7 @@ func (l *partitionLog) closingBatches() (batches []byte) {
 	}
 	// The leader epoch of this log is the coordinator epoch. Recovery takes it from the last batch,
 	// and with a lower one the partitions would refuse the coordinator's markers.
-	if topic, _, _ := layout.ParsePartitionDir(l.name); topic == transactionsTopic && l.epoch > 0 {
+	if topic, _, _ := layout.ParsePartitionDir(l.name); topic == meta.TransactionStateTopic && l.epoch > 0 {
 		var b batch.Builder
 		b.Append(timestampMs, nil, nil)
 		one, _ := b.Build(nil) // only compression can fail

@@ -16,6 +16,7 @@ import (
 	"kaas/logstore/layout"
 	"kaas/logstore/recovery"
 	"kaas/logstore/volume"
+	"kaas/meta"
 )
 
 // This file tells the ledger of a directory what the volume has lost. The notes of an archiver do not
@@ -64,7 +65,7 @@ func (t *taker) judgeLog(ctx context.Context, p *tracked) (err error) {
 		return err
 	}
 	switch topic, _, _ := layout.ParsePartitionDir(l.name); topic {
-	case offsetsTopic, transactionsTopic, sharesTopic:
+	case meta.ConsumerOffsetsTopic, meta.TransactionStateTopic, meta.ShareGroupStateTopic:
 		return nil // it begins at 0 again when its log directory is lost, and must not hold up the others
 	}
 	if !e.TopicID.IsZero() && l.end() < e.End() || stateAfter(p.failure) == bucket.Diverged {

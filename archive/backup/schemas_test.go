@@ -11,11 +11,12 @@ import (
 
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
+	"kaas/meta"
 )
 
 // Before every step of the cut, a producer registers a schema and writes a record with it.
 func TestCutHasTheSchemaOfEveryRecord(t *testing.T) {
-	const schemas, transactions = "_schemas-0", transactionsTopic + "-0"
+	const schemas, transactions = "_schemas-0", meta.TransactionStateTopic + "-0"
 	f := newFixture(t)
 	for _, name := range []string{schemas, transactions, "out-0"} {
 		f.append(name, 0, nil)

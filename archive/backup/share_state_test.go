@@ -7,9 +7,10 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
+	"kaas/meta"
 )
 
-const sharesPartition = sharesTopic + "-0"
+const sharesPartition = meta.ShareGroupStateTopic + "-0"
 
 func (a *archived) partition(name string) (start, end int64) {
 	for _, p := range a.cut().Partitions {
@@ -25,7 +26,7 @@ func TestShareStateIsNotAheadOfItsRecords(t *testing.T) {
 	for name, appearsLate := range map[string]bool{"known": false, "it appears during the cut": true} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
-			f.append(transactionsTopic+"-0", 0, nil)
+			f.append(meta.TransactionStateTopic+"-0", 0, nil)
 			if f.append("jobs-0", 0, nil); !appearsLate {
 				f.append(sharesPartition, 0, nil)
 			}
@@ -57,7 +58,7 @@ func TestCutIgnoresALaterPruningOfShareState(t *testing.T) {
 		if located++; located == 2 {
 			f.append(sharesPartition, 0, batches(3, 4))
 			var starts checkpoint.Offsets
-			starts.Add(sharesTopic, 0, 3)
+			starts.Add(meta.ShareGroupStateTopic, 0, 3)
 			testutil.Must(t, starts.Write(vfs.OS, f.data, layout.LogStartName))
 		}
 	}}

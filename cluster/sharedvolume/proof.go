@@ -23,7 +23,7 @@ const probePrefix = "fence.probe-"
 // errStaleFence says that the volume has failed the proof. Any other error leaves the question open.
 var errStaleFence = errors.New("the fence does not work on this volume")
 
-// ProofAction is what a Step asks for. The values are part of the protocol between brokers.
+// ProofAction is what a ProofStep asks for. The values are part of the protocol between brokers.
 type ProofAction string
 
 const (

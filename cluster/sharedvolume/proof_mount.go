@@ -45,7 +45,7 @@ func NewProofMount(files vfs.Volume, root string, logger *slog.Logger) *ProofMou
 // sides may have shared a cache, and the next broker may join while this one is frozen.
 func (m *ProofMount) Reopens() bool { return m.reopens.Load() }
 
-// Do implements Side.Do. It waits for the volume.
+// Do implements ProofSide.Do. It waits for the volume.
 func (m *ProofMount) Do(_ context.Context, step ProofStep) (ProofOutcome, error) {
 	if !filepath.IsLocal(step.File) || !strings.HasPrefix(filepath.Base(step.File), probePrefix) {
 		return ProofOutcome{}, fmt.Errorf("%q is not the name of a probe", step.File)

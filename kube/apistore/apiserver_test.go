@@ -123,7 +123,7 @@ func TestClustersOfOneNamespace(t *testing.T) {
 	}
 
 	ofUnnamed, ofBlue := n.watch(unnamed), n.watch(blue)
-	n.kubectl("label", "kafkatopic", "blue.orders", ClusterLabel+"-")
+	n.kubectl("label", "kafkatopic", "blue.orders", meta.ClusterLabel+"-")
 	n.wantEvent(ofBlue, meta.Deleted, "blue.orders")
 	n.wantEvent(ofUnnamed, meta.Added, "blue.orders")
 }

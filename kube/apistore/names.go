@@ -13,9 +13,6 @@ import (
 	"kaas/meta"
 )
 
-// ClusterLabel ties a resource to the cluster whose kubernetes.cluster.name is its value.
-const ClusterLabel = "kaas.io/cluster"
-
 // allNamespaces stands for every namespace, as in client-go.
 const allNamespaces = ""
 
@@ -68,7 +65,7 @@ func (l location) collection() location { return location{kind: l.kind, namespac
 
 // scope says which objects belong to a cluster, and what they are called in the store.
 type scope struct {
-	cluster   string   // "" takes the objects without ClusterLabel
+	cluster   string   // "" takes the objects without meta.ClusterLabel
 	namespace string   // the cluster's own
 	others    []string // kubernetes.watch.namespaces
 	rule      *prefixes.Rule
@@ -92,14 +89,14 @@ func (s scope) selector(kind meta.Kind) string {
 	case kind == meta.KindSecret:
 		return ""
 	case s.cluster == "":
-		return "!" + ClusterLabel
+		return "!" + meta.ClusterLabel
 	}
-	return ClusterLabel + "=" + s.cluster
+	return meta.ClusterLabel + "=" + s.cluster
 }
 
 // selects does what the API server does with selector.
 func (s scope) selects(kind meta.Kind, labels map[string]string) bool {
-	value, labelled := labels[ClusterLabel]
+	value, labelled := labels[meta.ClusterLabel]
 	return kind == meta.KindSecret || labelled == (s.cluster != "") && value == s.cluster
 }
 

@@ -86,7 +86,7 @@ func (s *Store) createAt(ctx context.Context, at location, givenName string, obj
 		created, err := s.do(ctx, at, s.api.Post().AbsPath(at.collection().path()).Body(body))
 		switch {
 		case err == nil && !created.ours && !created.refused:
-			return nil, false, &meta.DeniedError{Message: fmt.Sprintf("an admission policy changed the label %s of %s, so this cluster does not see it", ClusterLabel, at)}
+			return nil, false, &meta.DeniedError{Message: fmt.Sprintf("an admission policy changed the label %s of %s, so this cluster does not see it", meta.ClusterLabel, at)}
 		case err == nil:
 			return created.object, false, nil
 		case !errors.Is(err, meta.ErrAlreadyExists) || at.kind == meta.KindSecret:
@@ -132,13 +132,13 @@ func (s *Store) forCreation(at location, givenName string, object meta.Object) m
 // label makes the object one of this cluster.
 func (s scope) label(metadata *meta.ObjectMeta) {
 	if s.cluster == "" {
-		delete(metadata.Labels, ClusterLabel)
+		delete(metadata.Labels, meta.ClusterLabel)
 		return
 	}
 	if metadata.Labels == nil {
 		metadata.Labels = make(map[string]string)
 	}
-	metadata.Labels[ClusterLabel] = s.cluster
+	metadata.Labels[meta.ClusterLabel] = s.cluster
 }
 
 // existing locates an object that should exist. One with an impossible name does not.

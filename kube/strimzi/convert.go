@@ -194,7 +194,7 @@ func checkConflicts(output []*resource) {
 	merged := map[string]bool{}
 	for _, r := range output {
 		kind, metadata := r.object.ResourceKind(), r.object.Meta()
-		cluster := metadata.Labels[kaasClusterLabel]
+		cluster := metadata.Labels[meta.ClusterLabel]
 		if r.cluster != "" {
 			first := firstWith(byCluster, key{namespace: metadata.Namespace, cluster: cluster}, r)
 			if first.origin() != r.origin() && !merged[r.origin()] {

@@ -9,6 +9,7 @@ import (
 	"unicode/utf16"
 
 	"kaas/auth"
+	"kaas/auth/quota"
 	"kaas/kube/filestore"
 	"kaas/meta"
 )
@@ -101,7 +102,7 @@ func TestRulesAndRetentionSurvive(t *testing.T) {
 		Resource:   auth.Resource{Type: auth.ResourceCluster, Name: auth.ClusterName, Pattern: auth.PatternLiteral},
 		Permission: auth.PermissionDeny, Host: "10.0.0.7", Operations: []auth.Operation{auth.OperationAlter},
 	}
-	if len(billing.ACLs) != 2 || !reflect.DeepEqual(billing.ACLs[1], denial) || billing.Quotas[auth.QuotaProducerByteRate] != 1<<20 {
+	if len(billing.ACLs) != 2 || !reflect.DeepEqual(billing.ACLs[1], denial) || billing.Quotas[quota.ProducerByteRate] != 1<<20 {
 		t.Errorf("user %+v", billing)
 	}
 	got, err := objects["orders"].(*meta.KafkaTopic).ConfigOverrides()

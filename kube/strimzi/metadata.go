@@ -11,7 +11,6 @@ import (
 
 const (
 	strimziClusterLabel = "strimzi.io/cluster"
-	kaasClusterLabel    = "kaas.io/cluster"
 )
 
 // trackingKeys are the labels and annotations by which tools recognize the objects that they
@@ -33,7 +32,7 @@ func (r *resource) convertMetadata() {
 		Labels: r.keptKeys("metadata.labels", metadata.Labels), Annotations: r.keptKeys("metadata.annotations", metadata.Annotations),
 	}
 	if r.conversion.ClusterLabel {
-		metadata.Labels[kaasClusterLabel] = r.cluster
+		metadata.Labels[meta.ClusterLabel] = r.cluster
 	}
 	for _, finalizer := range at[[]any](r.Tree, "metadata", "finalizers") {
 		if name, _ := finalizer.(string); !strings.HasPrefix(name, "strimzi.io/") {

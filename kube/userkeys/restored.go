@@ -23,7 +23,7 @@ const adopterAnnotation = "kaas.io/user-uid"
 // outlives the user. A marker Secret names the first user that adopts it. Without that, a later
 // user of the same name would get the password of a deleted one.
 func (k *Keeper) adopt(ctx context.Context, u *subject, source *secret) (bool, error) {
-	if len(source.OwnerReferences) > 0 || source.Annotations[meta.UserAnnotation] != u.object.name || source.Labels[clusterLabel] != k.clusterName {
+	if len(source.OwnerReferences) > 0 || source.Annotations[meta.UserAnnotation] != u.object.name || source.Labels[meta.ClusterLabel] != k.clusterName {
 		return false, nil
 	}
 	name := objectName{u.object.namespace, "kaas-adopted-" + string(source.UID)}

@@ -9,9 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"kaas/auth"
+	"kaas/meta"
 )
-
-const clusterLabel = "kaas.io/cluster"
 
 // shard is the Keeper's view of one key Secret.
 type shard struct {
@@ -121,7 +120,7 @@ func (k *Keeper) tidy(ctx context.Context, s *shard) error {
 func (k *Keeper) newMetadata(name objectName) metav1.ObjectMeta {
 	labels := map[string]string{"app.kubernetes.io/managed-by": "kaas-operator"}
 	if k.clusterName != "" {
-		labels[clusterLabel] = k.clusterName
+		labels[meta.ClusterLabel] = k.clusterName
 	}
 	return metav1.ObjectMeta{Namespace: name.namespace, Name: name.name, Labels: labels}
 }

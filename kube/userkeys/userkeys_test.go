@@ -36,7 +36,7 @@ func TestGeneratedPassword(t *testing.T) {
 	if user.Metadata.Generation != created.Metadata.Generation || user.Spec.Authentication["scram"] != nil || user.Status.PasswordCheck != nil || user.Status.Secret != "alice" {
 		t.Errorf("the user is %+v", user)
 	}
-	if !ownedBy(generated, user.Metadata.UID) || generated.Labels[clusterLabel] != "blue" || c.secret(c.keySecretOf(user)) == nil {
+	if !ownedBy(generated, user.Metadata.UID) || generated.Labels[meta.ClusterLabel] != "blue" || c.secret(c.keySecretOf(user)) == nil {
 		t.Errorf("the Secret has %+v", generated.ObjectMeta)
 	}
 

@@ -20,7 +20,6 @@ const (
 	reasonReconciled   = "Reconciled"
 	reasonNotLatest    = "NotLatest"
 	reasonInvalidSpec  = "InvalidSpec"
-	reasonUnresolved   = "UnresolvedField"
 	reasonConflict     = "SubjectConflict"
 	reasonInvalid      = "InvalidSchema"
 	reasonIncompatible = "IncompatibleSchema"
@@ -42,7 +41,7 @@ type verdict struct {
 
 func invalidSpec(resource *meta.KafkaSchema, err error) verdict {
 	if len(resource.Spec.Unresolved) > 0 {
-		return verdict{reason: reasonUnresolved, message: err.Error()}
+		return verdict{reason: meta.ReasonUnresolved, message: err.Error()}
 	}
 	return verdict{reason: reasonInvalidSpec, message: err.Error()}
 }

@@ -45,7 +45,7 @@ func newCluster(t *testing.T) *cluster {
 }
 
 func (c *cluster) setTopic(partitions int, settings map[string]string) {
-	topic := &meta.Topic{Name: state.Topic, ID: firstID, Partitions: make([]meta.PartitionInfo, partitions), Config: settings}
+	topic := &meta.Topic{Name: meta.SchemasTopic, ID: firstID, Partitions: make([]meta.PartitionInfo, partitions), Config: settings}
 	c.images.Store(meta.NewImage("test", 0, 0, nil, []*meta.Topic{topic}))
 }
 
@@ -234,7 +234,7 @@ func openDisk(t testing.TB, files vfs.FS, id meta.UUID, settings logstore.Config
 	})
 	testutil.Must(t, err)
 	t.Cleanup(d.close)
-	d.log, err = d.store.Ensure(state.Topic, id, 0, settings)
+	d.log, err = d.store.Ensure(meta.SchemasTopic, id, 0, settings)
 	testutil.Must(t, err)
 	return d
 }

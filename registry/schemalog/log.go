@@ -222,7 +222,7 @@ func (l *Log) Submit(ctx context.Context, change []byte) ([]byte, error) {
 }
 
 func (l *Log) submitOnce(ctx context.Context, change []byte) ([]byte, error) {
-	topic := l.o.Images.Load().Topic(state.Topic)
+	topic := l.o.Images.Load().Topic(meta.SchemasTopic)
 	if topic == nil {
 		// A round creates the topic, or knows why it does not.
 		if _, err := l.CatchUp(ctx); err != nil {

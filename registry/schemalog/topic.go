@@ -8,7 +8,6 @@ import (
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/registry"
-	"kaas/registry/state"
 )
 
 // createPause keeps requests from asking the resource store again and again for a topic that
@@ -28,7 +27,7 @@ type creation struct {
 
 // findTopic returns the topic, and creates it if it is missing.
 func (l *Log) findTopic() (*meta.Topic, error) {
-	if topic := l.o.Images.Load().Topic(state.Topic); topic != nil {
+	if topic := l.o.Images.Load().Topic(meta.SchemasTopic); topic != nil {
 		return topic, nil
 	}
 	if l.current.Load().position.end > 0 {
@@ -40,7 +39,7 @@ func (l *Log) findTopic() (*meta.Topic, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, leaderWait)
 	defer cancel()
 	err := l.o.Create(ctx)
-	if topic := l.o.Images.Load().Topic(state.Topic); topic != nil {
+	if topic := l.o.Images.Load().Topic(meta.SchemasTopic); topic != nil {
 		return topic, nil
 	}
 	if err == nil || errors.Is(err, context.DeadlineExceeded) {

@@ -13,6 +13,7 @@ import (
 	"kaas/logstore"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
+	"kaas/meta"
 	"kaas/registry/schemaids"
 	"kaas/registry/state"
 )
@@ -33,7 +34,7 @@ func MarkLog(ids *schemaids.Dir, log *logstore.Partition) error {
 // MarkFiles raises the marks for the ids in the log directories, also in a topic that was set aside.
 // Other brokers may change the files meanwhile.
 func MarkFiles(ids *schemaids.Dir, volume vfs.Volume, logDirs []string) error {
-	found, name := schemaids.Marks{}, layout.PartitionDir(state.Topic, 0)
+	found, name := schemaids.Marks{}, layout.PartitionDir(meta.SchemasTopic, 0)
 	var errs []error
 	for _, logDir := range logDirs {
 		entries, err := volume.List(logDir)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kaas/internal/limits"
+	"kaas/meta"
 )
 
 // Action says what a Change does. It is also the name in the audit log.
@@ -138,7 +139,7 @@ func newBatch(image *Image) *batch {
 func (b *batch) decide(data []byte) *Refusal {
 	var c Change
 	if err := json.Unmarshal(data, &c); err != nil {
-		return refuse(CodeForwarding, "The leader of %s cannot read the change: %.300s.", Topic, err)
+		return refuse(CodeForwarding, "The leader of %s cannot read the change: %.300s.", meta.SchemasTopic, err)
 	}
 	switch c.Action {
 	case RegisterSchema:
@@ -162,7 +163,7 @@ func (b *batch) decide(data []byte) *Refusal {
 		return nil
 	}
 	return refuse(CodeForwarding, "The leader of %s does not know the action %.60q. "+
-		"Try again when all brokers run the same release.", Topic, c.Action)
+		"Try again when all brokers run the same release.", meta.SchemasTopic, c.Action)
 }
 
 func (b *batch) add(r Record) {

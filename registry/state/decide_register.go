@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+
+	"kaas/meta"
 )
 
 // Digest changes when anything does that the check of a new schema relies on: the subject's
@@ -45,7 +47,7 @@ func (i *Image) CheckRegistration(subject string, version int32, withID bool) *R
 	for loss := range i.Losses() {
 		return refuse(CodeStorage, "Registrations are stopped, because records of %s are lost or unreadable "+
 			"at offset %d: %s. Restore the topic, or accept the loss with POST /v1/kaas/losses/accept.",
-			Topic, loss.Offset, loss.Cause)
+			meta.SchemasTopic, loss.Offset, loss.Cause)
 	}
 	if refusal := i.checkWritable(subject); refusal != nil {
 		return refusal
@@ -71,7 +73,7 @@ func (b *batch) register(c Change) *Refusal {
 	context, name := Split(c.Subject)
 	if name == "" || c.Subject != Canonical(c.Subject) || c.Content == nil || c.Content.Text == "" ||
 		c.ID != nil && *c.ID < 0 {
-		return refuse(CodeForwarding, "The leader of %s got an incomplete registration.", Topic)
+		return refuse(CodeForwarding, "The leader of %s got an incomplete registration.", meta.SchemasTopic)
 	}
 	if c.Digest != b.Digest(c.Subject, c.Content.References) {
 		b.result.Stale = true

@@ -8,9 +8,6 @@ package state
 
 import "fmt"
 
-// Topic has the registry's schemas and settings, in one compacted partition.
-const Topic = "_schemas"
-
 // Record is a key and a value of the topic. A nil value is a tombstone.
 type Record struct{ Key, Value []byte }
 

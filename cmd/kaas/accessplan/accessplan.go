@@ -135,8 +135,8 @@ type Quota struct {
 // AddQuotas puts the quotas of a named user into its KafkaUser, and returns the others.
 func (p *Plan) AddQuotas(quotas map[QuotaEntity]map[string]float64) []Quota {
 	userFields := map[string]string{
-		auth.QuotaProducerByteRate: "producerMaxByteRatePerBroker", auth.QuotaConsumerByteRate: "consumerMaxByteRatePerBroker",
-		auth.QuotaRequestPercentage: "requestPercentage", auth.QuotaControllerMutationRate: "controllerMutationRate",
+		quota.ProducerByteRate: "producerMaxByteRatePerBroker", quota.ConsumerByteRate: "consumerMaxByteRatePerBroker",
+		quota.RequestPercentage: "requestPercentage", quota.ControllerMutationRate: "controllerMutationRate",
 	}
 	var others []Quota
 	owners := slices.SortedFunc(maps.Keys(quotas), func(a, b QuotaEntity) int { return cmp.Compare(fmt.Sprint(a), fmt.Sprint(b)) })

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/auth/clientconfig"
+	"kaas/meta"
 )
 
 // refusal is a Kafka error code with the item that it is about and what to do.
@@ -65,13 +66,10 @@ func partitionFailure(topic string, partition int32, err error) error {
 	return failure("partition", fmt.Sprintf("%s-%d", topic, partition), err, "")
 }
 
-// devModeMessage is how a kaas broker in dev mode refuses a change.
-const devModeMessage = "broker is not running in cluster mode"
-
 const stopConsumers = "stop its consumers first; a killed one stays a member until its session times out"
 
 func remedyFor(code *kerr.Error, message string) string {
-	if strings.Contains(message, devModeMessage) {
+	if strings.Contains(message, meta.ForbiddenInDevMode) {
 		return "the broker runs in dev mode, which stores no settings and creates topics on first use; start it without --dev for this command"
 	}
 	switch code {

@@ -79,12 +79,7 @@ func (p *plan) checkForeignACL(b auth.Binding) error {
 }
 
 func (p *plan) addQuotas(all *accessplan.Plan) error {
-	type name = accessplan.QuotaName
-	quotas := map[accessplan.QuotaEntity]map[string]float64{}
-	for owner, values := range p.image.Quotas {
-		quotas[accessplan.QuotaEntity{User: name(owner.User), ClientID: name(owner.ClientID), IP: name(owner.IP)}] = values
-	}
-	for _, q := range all.AddQuotas(quotas) {
+	for _, q := range all.AddQuotas(p.image.Quotas) {
 		if err := p.add(q.Resource, q.Name, q.Details); err != nil {
 			return err
 		}

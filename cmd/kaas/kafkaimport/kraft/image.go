@@ -2,7 +2,10 @@
 // into the state that Kafka would have after a restart. It changes no file.
 package kraft
 
-import "kaas/meta"
+import (
+	"kaas/cmd/kaas/accessplan"
+	"kaas/meta"
+)
 
 // Image is the state that the committed records describe.
 type Image struct {
@@ -10,7 +13,7 @@ type Image struct {
 	Configs        map[ConfigResource]map[string]string
 	Credentials    map[CredentialKey]Credential
 	ACLs           map[meta.UUID]ACL
-	Quotas         map[QuotaEntity]map[string]float64
+	Quotas         map[accessplan.QuotaEntity]map[string]float64
 	Brokers        map[int32]bool
 	Controllers    map[int32]bool
 	Tokens         map[string]bool // ids of delegation tokens
@@ -65,19 +68,10 @@ type ACL struct {
 	ResourceName, Principal, Host                    string
 }
 
-// QuotaEntity is what has client quotas.
-type QuotaEntity struct{ User, ClientID, IP QuotaName }
-
-// QuotaName is one part of a QuotaEntity.
-type QuotaName struct {
-	Present, Default bool
-	Name             string
-}
-
 func newImage() *Image {
 	return &Image{
 		Topics: map[meta.UUID]*Topic{}, Configs: map[ConfigResource]map[string]string{},
-		Credentials: map[CredentialKey]Credential{}, ACLs: map[meta.UUID]ACL{}, Quotas: map[QuotaEntity]map[string]float64{},
+		Credentials: map[CredentialKey]Credential{}, ACLs: map[meta.UUID]ACL{}, Quotas: map[accessplan.QuotaEntity]map[string]float64{},
 		Brokers: map[int32]bool{}, Controllers: map[int32]bool{}, Tokens: map[string]bool{},
 	}
 }

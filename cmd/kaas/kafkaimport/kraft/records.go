@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"kaas/cmd/kaas/accessplan"
 	"kaas/meta"
 )
 
@@ -200,11 +201,11 @@ func (m *Image) addACL(r *kbin.Reader) error {
 }
 
 func (m *Image) setQuota(r *kbin.Reader) error {
-	var entity QuotaEntity
+	var entity accessplan.QuotaEntity
 	for range r.CompactArrayLen() {
 		kind, name := r.CompactString(), r.CompactNullableString()
 		taggedField(r, 0)
-		part := QuotaName{Present: true, Default: name == nil}
+		part := accessplan.QuotaName{Present: true, Default: name == nil}
 		if name != nil {
 			part.Name = *name
 		}
