@@ -2,7 +2,6 @@ package kube
 
 import (
 	"log/slog"
-	"time"
 
 	"kaas/meta"
 	"kaas/meta/capacity"
@@ -12,7 +11,6 @@ import (
 type ReconcilerOptions struct {
 	Store  meta.ResourceStore
 	Logger *slog.Logger
-	Clock  func() time.Time // nil: time.Now
 	// DefaultPartitions is num.partitions, for resources that name no count.
 	DefaultPartitions func() int32
 	// MaxPartitions bounds the sum over all topics; 0: no bound.

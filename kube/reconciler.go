@@ -59,9 +59,6 @@ type statusWrite struct {
 // StartReconciler returns after the first full pass: from then on every topic
 // that is to be served has its id in status.
 func StartReconciler(ctx context.Context, o ReconcilerOptions) (*Reconciler, error) {
-	if o.Clock == nil {
-		o.Clock = time.Now
-	}
 	if o.DefaultPartitions == nil {
 		o.DefaultPartitions = func() int32 { return 1 }
 	}
@@ -365,6 +362,6 @@ func (r *Reconciler) report(name string, topic *meta.KafkaTopic, before, after *
 
 // stamp says which edit a status speaks of, see meta.StampConditions.
 func (r *Reconciler) stamp(topic *meta.KafkaTopic, status *meta.KafkaTopicStatus) {
-	status.Conditions = meta.StampConditions(r.options.Clock(), topic.Metadata.Generation, topic.Status.Conditions, status.Conditions)
+	status.Conditions = meta.StampConditions(time.Now(), topic.Metadata.Generation, topic.Status.Conditions, status.Conditions)
 	status.ObservedGeneration = topic.Metadata.Generation
 }

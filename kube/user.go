@@ -21,7 +21,6 @@ import (
 type UserOptions struct {
 	Store  meta.ResourceStore
 	Logger *slog.Logger
-	Clock  func() time.Time // nil: time.Now
 	// Check refuses a spec; the error says what is wrong with it.
 	Check func(*meta.KafkaUser) error
 	// CheckOverride does the same for meta.QuotaOverrideAnnotation.
@@ -74,9 +73,6 @@ type UserReconciler struct {
 // StartUsers begins to reconcile and does not wait for it: checking passwords is
 // slow by design.
 func StartUsers(o UserOptions) *UserReconciler {
-	if o.Clock == nil {
-		o.Clock = time.Now
-	}
 	if o.Keys == nil {
 		o.Keys = NewSecretKeys(o.Store, o.Logger)
 	}
@@ -421,7 +417,7 @@ func (r *UserReconciler) generate(ctx context.Context, user *meta.KafkaUser) (*m
 
 // write stores a status that changed.
 func (r *UserReconciler) write(ctx context.Context, user *meta.KafkaUser, status meta.KafkaUserStatus) {
-	status.Conditions = meta.StampConditions(r.options.Clock(), user.Metadata.Generation, user.Status.Conditions, status.Conditions)
+	status.Conditions = meta.StampConditions(time.Now(), user.Metadata.Generation, user.Status.Conditions, status.Conditions)
 	status.ObservedGeneration = user.Metadata.Generation
 	if status.Secret == user.Status.Secret && status.ObservedGeneration == user.Status.ObservedGeneration &&
 		sameJSON(status.PasswordCheck, user.Status.PasswordCheck) && slices.EqualFunc(status.Conditions, user.Status.Conditions, meta.SameCondition) {

@@ -139,7 +139,7 @@ func (p *Partition) Trim() {
 	}
 }
 
-// InFlight is the number of offsets that count against Config.MaxRecordLocks: those from the first
+// InFlight is the number of offsets that count against GroupConfig.MaxRecordLocks: those from the first
 // unfinished record to the last one delivered. A record counts as finished while its acknowledgement is
 // being written, so that other consumers need not wait for that commit.
 func (p *Partition) InFlight() int64 {

@@ -28,26 +28,25 @@ type Member struct {
 	// Topics that the member subscribes to and that exist, sorted by id. Members that share
 	// one slice take less memory.
 	Topics []TopicID
-	// Current is what the last plan gave the member.
+	// Current is the member's previous target.
 	Current Partitions
 }
 
-// Assignor makes a plan: for each member, by its place in members, what it shall
-// own. partitionCount says how many partitions a topic has. Every partition of a
-// subscribed topic is owned by exactly one member that subscribes to it.
+// Assignor returns the target of each member, by its index in members. Every partition of a
+// subscribed topic goes to exactly one member that subscribes to it.
 type Assignor func(members []Member, partitionCount func(TopicID) int32) []Partitions
 
-// Plan is who shall have what in an epoch of a group. What it is made from must change
-// no more while Make runs, on whatever goroutine.
+// Plan is the input and the result of one target assignment. Make may run on any goroutine, and the
+// input must not change meanwhile.
 type Plan struct {
 	Epoch    int32
 	Assignor string
 	Members  []Member
-	Targets  []Partitions // by place in Members
+	Targets  []Partitions // by index in Members
 }
 
-// Size is how many members there are and how many partitions they subscribe to: what
-// the time that Make takes grows with.
+// Size counts the members and the partitions to which they subscribe. The time of Make grows with
+// it.
 func (p *Plan) Size(partitionCount func(TopicID) int32) int {
 	size, counted := len(p.Members), map[TopicID]bool{}
 	for i := range p.Members {
@@ -61,12 +60,12 @@ func (p *Plan) Size(partitionCount func(TopicID) int32) int {
 	return size
 }
 
-// Make has the assignor make the targets.
+// Make computes the targets.
 func (p *Plan) Make(partitionCount func(TopicID) int32) {
 	p.Targets = ByName(p.Assignor)(p.Members, partitionCount)
 }
 
-// AllIn says whether everybody whom the plan was made for is still there.
+// AllIn reports whether all members of the plan are still in the group.
 func (p *Plan) AllIn(there func(id string) bool) bool {
 	return !slices.ContainsFunc(p.Members, func(mem Member) bool { return !there(mem.ID) })
 }

@@ -8,7 +8,7 @@ import (
 // Uniform spreads the partitions of all topics evenly over the members and moves
 // as few of them as that needs. When all members subscribe to the same topics, no
 // member has two partitions more than another; else no single move of a partition
-// would make the plan more even.
+// would make the assignment more even.
 func Uniform(members []Member, partitionCount func(TopicID) int32) []Partitions {
 	if len(members) == 0 {
 		return nil
@@ -23,16 +23,16 @@ func Uniform(members []Member, partitionCount func(TopicID) int32) []Partitions 
 	return u.plan()
 }
 
-// noOwner marks a partition that nobody has in the plan.
+// noOwner marks a partition that no member has yet.
 const noOwner = -1
 
-// uniform is one plan in the making.
+// uniform is an assignment that is being computed.
 type uniform struct {
 	members []Member
 	cohorts cohorts
 	topics  []topic         // by id
 	place   map[TopicID]int // in topics
-	count   []int           // partitions of each member in the plan
+	count   []int           // partitions of each member
 	total   int
 }
 
@@ -90,7 +90,7 @@ func (u *uniform) homogeneous() bool {
 // share gives every member an even share; as many members as the division leaves over
 // have one more. A member keeps its lowest partitions. Who has less than its share gets
 // all that it lacks at once: first what nobody had, then what others gave up. This is
-// the very plan of Kafka's UniformHomogeneousAssignmentBuilder, except that it takes
+// the result of Kafka's UniformHomogeneousAssignmentBuilder, except that it takes
 // topics and members in the order of a Java HashMap, here they are sorted.
 func (u *uniform) share() {
 	type lack struct{ member, n int }
@@ -196,7 +196,7 @@ func (u *uniform) balance() {
 	}
 }
 
-// moveOne moves one partition of the topic when that makes the plan more even.
+// moveOne moves one partition of the topic when that makes the assignment more even.
 func (u *uniform) moveOne(t *topic) bool {
 	least := noOwner
 	for _, at := range t.cohorts {
