@@ -68,12 +68,7 @@ func DefaultConfig() Config { return layout.DefaultConfig() }
 // without a lock that appends or reads need.
 type Listener interface {
 	Advanced(p *Partition)          // the high watermark or the last stable offset moved
-	Failed(p *Partition, err error) // the partition went offline; Append returns ErrStorage until Recovered
-}
-
-// RecoveryListener is what a Listener may implement, too.
-type RecoveryListener interface {
-	Recovered(p *Partition) // the disk is back: the partition was recovered from it and serves again
+	Failed(p *Partition, err error) // the partition went offline; Append returns ErrStorage until it is recovered
 }
 
 // The types of appends and reads, under the names that callers of a Store use.

@@ -13,16 +13,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
-
-type backListener struct {
-	recordingListener
-	back chan *Partition
-}
-
-func (l *backListener) Recovered(p *Partition) { l.back <- p }
 
 // TestPartitionComesBackFromAFailedSync: the failed commit is as if it had never been tried, the partition stays offline
 // while the disk fails, and serves again by itself when it is back; the client's retry is written; a crash after that keeps
@@ -42,9 +36,8 @@ func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 			}
 			return nil
 		}}
-		listener := &backListener{back: make(chan *Partition, 1)}
 		h := start(t, func(o *Options) {
-			o.Dirs, o.FS, o.Listener, o.ReopenIntervalMs = []string{"/data"}, fsys, listener, 5
+			o.Dirs, o.FS, o.ReopenIntervalMs = []string{"/data"}, fsys, 5
 		})
 		policy := func(c *Config) {
 			if c.SegmentBytes = 200; relaxed {
@@ -72,9 +65,7 @@ func TestPartitionComesBackFromAFailedSync(t *testing.T) {
 			t.Fatalf("offline: %v", h.s.Offline())
 		}
 		failing.Store(false)
-		if got := <-listener.back; got != p {
-			t.Fatal("another partition came back")
-		}
+		testutil.Await(t, "the partition is back", func() bool { return h.s.counters.Reopened.Load() == 1 })
 		want := []string{"one"}
 		if relaxed {
 			want = values(t, p, 0, ReadUncommitted)

@@ -39,9 +39,6 @@ func (p *Partition) recoverInPlace() error {
 	}
 	s.counters.Reopened.Add(1)
 	p.Logger().Info("partition is back online", "startOffset", p.LogStartOffset(), "endOffset", p.LogEndOffset())
-	if listener, ok := s.options.Listener.(RecoveryListener); ok {
-		listener.Recovered(p)
-	}
 	s.advanced(&p.Log)
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 func IsUntimed(v batch.View) bool { return v.MaxTimestamp() < 0 && v.RecordCount() > 0 }
 
 // ResolveAges reads the headers of the segments that a retention time would otherwise keep for
-// that assumption alone. Call it before remote.RetentionRules decide, and outside an edit.
+// that assumption alone. Call it before retention.Rules decide, and outside an edit.
 func (r Reader) ResolveAges(nowMs, retentionMs int64) error {
 	if retentionMs < 0 || r.log.Err() != nil {
 		return nil

@@ -32,9 +32,9 @@ func logLines(t testing.TB, codec batch.Compression, valueBytes int) (records []
 	return records, b.SizeBytes()
 }
 
-func clientRules() *Rules {
+func clientRules() *batchRules {
 	config := layout.Config{SegmentBytes: 1 << 30, MaxMessageBytes: 1 << 20, TimestampBeforeMaxMs: -1, TimestampAfterMaxMs: 3_600_000}
-	return &Rules{Config: &config, FromClient: true}
+	return &batchRules{Config: &config, FromClient: true}
 }
 
 func cpuTime(b *testing.B) time.Duration {
@@ -54,7 +54,7 @@ func BenchmarkValidation(b *testing.B) {
 				rules, began := clientRules(), cpuTime(b)
 				b.ReportAllocs()
 				for b.Loop() {
-					if _, err := Records(records, rules, 2000); err != nil {
+					if _, err := validateBatches(records, rules, 2000); err != nil {
 						b.Fatal(err)
 					}
 				}

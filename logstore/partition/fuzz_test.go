@@ -26,7 +26,7 @@ func FuzzClientBatch(f *testing.F) {
 		if err != nil {
 			return
 		}
-		rules := Rules{
+		rules := batchRules{
 			Config: &layout.Config{
 				SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 16,
 				TimestampBeforeMaxMs: math.MaxInt64, TimestampAfterMaxMs: 1000,
@@ -38,9 +38,9 @@ func FuzzClientBatch(f *testing.F) {
 		}
 		var checked Checked
 		if flags&8 != 0 {
-			checked, err = Recode(nil, v, &rules, nowMs)
+			checked, err = recodeBatch(nil, v, &rules, nowMs)
 		} else {
-			checked, err = Records(v, &rules, nowMs)
+			checked, err = validateBatches(v, &rules, nowMs)
 		}
 		if err != nil {
 			return

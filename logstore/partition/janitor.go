@@ -17,17 +17,17 @@ const idleSegmentPause = time.Second
 // Chores are the works, done on the janitor's goroutine with no lock held. LetGo has a goroutine of its own, because
 // files go on being opened while another chore takes long or waits for a frozen volume.
 type Chores[P comparable] struct {
-	WriteOut   func(P)          // after Sealed
-	MakeSpare  func(P)          // after Spare
-	Remove     func(dir string) // after Remove
-	DiskFull   func()           // after Full
-	LetGo      func()           // too many files are open
-	ManyOpen   func() bool      // whether LetGo has left too many sealed segments open; may be nil
-	Reindexed  func()           // an index was rebuilt in memory; may be nil
+	WriteOut  func(P)          // after Sealed
+	MakeSpare func(P)          // after Spare
+	Remove    func(dir string) // after Remove
+	DiskFull  func()           // after Full
+	LetGo     func()           // too many files are open
+	ManyOpen  func() bool      // whether LetGo has left too many sealed segments open
+	Reindexed func()           // an index was rebuilt in memory
+	Retention func()
+	// Checkpoint has a goroutine of its own too, so it may spread its work over a long time.
 	Checkpoint func()
-	Retention  func()
-	// Each calls WriteOut for several logs, possibly in parallel. Checkpoint then has a goroutine of
-	// its own too, so it may spread its work over a long time. If Each is nil, chores take turns.
+	// Each calls WriteOut for several logs, possibly in parallel.
 	Each func(all []P, work func(P))
 
 	CheckpointMs     int64 // between two checkpoints
@@ -69,15 +69,18 @@ func NewJanitor[P comparable](env *segment.Env, chores Chores[P]) *Janitor[P] {
 // Start begins to work; what was asked for before is done now.
 func (j *Janitor[P]) Start() {
 	j.running.Go(j.run)
+	j.running.Go(j.checkpoints)
 	j.running.Go(j.closeFiles)
 }
 
-func (j *Janitor[P]) checkpoints(due <-chan time.Time) {
+func (j *Janitor[P]) checkpoints() {
+	due := time.NewTicker(clock.FromMillis(j.chores.CheckpointMs))
+	defer due.Stop()
 	for {
 		select {
 		case <-j.stop:
 			return
-		case <-due:
+		case <-due.C:
 			j.chores.Checkpoint()
 			j.Signal()
 		}
@@ -105,7 +108,7 @@ func (j *Janitor[P]) closeFiles() {
 		j.chores.LetGo()
 		again = nil
 		closedSome := j.segments.OpenFiles() < before
-		if asked || closedSome || j.chores.ManyOpen != nil && j.chores.ManyOpen() {
+		if asked || closedSome || j.chores.ManyOpen() {
 			again = time.After(idleSegmentPause)
 		}
 	}
@@ -163,13 +166,6 @@ func (j *Janitor[P]) Remove(dir string) {
 
 func (j *Janitor[P]) run() {
 	c := &j.chores
-	checkpoint := time.NewTicker(clock.FromMillis(c.CheckpointMs))
-	defer checkpoint.Stop()
-	checkpointDue := checkpoint.C
-	if c.Each != nil {
-		checkpointDue = nil
-		j.running.Go(func() { j.checkpoints(checkpoint.C) })
-	}
 	retention := time.NewTimer(clock.FromMillis(c.FirstRetentionMs))
 	defer retention.Stop()
 	expiry := time.NewTimer(time.Hour)
@@ -183,11 +179,7 @@ func (j *Janitor[P]) run() {
 		case <-j.segments.Wake():
 		case <-expiry.C:
 		case <-j.segments.Rebuilt():
-			if c.Reindexed != nil {
-				c.Reindexed()
-			}
-		case <-checkpointDue:
-			c.Checkpoint()
+			c.Reindexed()
 		case <-retention.C:
 			c.Retention()
 			retention.Reset(clock.FromMillis(c.RetentionMs))
@@ -211,13 +203,7 @@ func (j *Janitor[P]) work() (nextMs int64) {
 	for _, p := range spares {
 		c.MakeSpare(p)
 	}
-	if c.Each != nil {
-		c.Each(slices.Collect(maps.Keys(seal)), c.WriteOut)
-	} else {
-		for p := range seal {
-			c.WriteOut(p)
-		}
-	}
+	c.Each(slices.Collect(maps.Keys(seal)), c.WriteOut)
 	nextMs = j.Doomed.Release(c.UpMs())
 	j.segments.Bury()
 	for _, dir := range remove { // after their files are closed: an open one can't be removed in steps

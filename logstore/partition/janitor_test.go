@@ -8,9 +8,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kaas/internal/testkit/sharedwrites/sync"
 	"kaas/internal/vfs"
 	"kaas/logstore/segment"
 )
+
+func inTurn(all []int, work func(int)) {
+	for _, p := range all {
+		work(p)
+	}
+}
 
 // TestChores: each is done when it is asked for, once, or in its time; what was asked for before a stop is done by it.
 func TestChores(t *testing.T) {
@@ -19,7 +26,12 @@ func TestChores(t *testing.T) {
 		begun := time.Now()
 		upMs := func() int64 { return time.Since(begun).Milliseconds() }
 		var did []string
-		note := func(what string) { did = append(did, fmt.Sprint(upMs(), " ", what)) }
+		var mu sync.Mutex // checkpoints have their own goroutine
+		note := func(what string) {
+			mu.Lock()
+			defer mu.Unlock()
+			did = append(did, fmt.Sprint(upMs(), " ", what))
+		}
 		env := segment.NewEnv(vfs.NewMem(), slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters))
 		j := NewJanitor(env, Chores[int]{
 			WriteOut:   func(p int) { note(fmt.Sprint("write out ", p)) },
@@ -29,6 +41,7 @@ func TestChores(t *testing.T) {
 			LetGo:      func() { note("let go") },
 			Checkpoint: func() { note("checkpoint") },
 			Retention:  func() { note("retention") },
+			Each:       inTurn,
 
 			CheckpointMs: 100, FirstRetentionMs: 130, RetentionMs: 300, UpMs: upMs,
 		})
@@ -81,11 +94,7 @@ func TestLongCheckpointDelaysNoOtherChore(t *testing.T) {
 				close(began)
 				got = <-written
 			},
-			Each: func(all []int, work func(int)) {
-				for _, p := range all {
-					work(p)
-				}
-			},
+			Each:         inTurn,
 			CheckpointMs: 100, FirstRetentionMs: 1000, UpMs: func() int64 { return 0 },
 		})
 		j.Start()

@@ -22,8 +22,8 @@ var (
 // ErrWrongCRC is the ErrCorruptMessage of a batch that does not match its CRC.
 var ErrWrongCRC = fmt.Errorf("%w: the CRC32C is wrong", ErrCorruptMessage)
 
-// Rules are what the batches of one append are checked against.
-type Rules struct {
+// batchRules are what the batches of one append are checked against.
+type batchRules struct {
 	*layout.Config
 	// Topic and Partition are for the messages about records.
 	Topic     string
@@ -61,9 +61,9 @@ func (c *Checked) Stamp(nowMs int64) {
 	c.MaxTimestamp = nowMs
 }
 
-// Records checks what can be checked without the partition's state. Under CreateTime it corrects the
-// largest timestamp of each batch. It matches UnifiedLog.analyzeAndValidateRecords and LogValidator.
-func Records(records []byte, c *Rules, nowMs int64) (Checked, error) {
+// validateBatches checks what needs no state of the log. Under CreateTime it corrects the largest
+// timestamp of each batch. It matches UnifiedLog.analyzeAndValidateRecords and LogValidator.
+func validateBatches(records []byte, c *batchRules, nowMs int64) (Checked, error) {
 	if len(records) == 0 {
 		return Checked{}, fmt.Errorf("%w: no batch", ErrInvalidRecord)
 	}
@@ -109,12 +109,12 @@ func Records(records []byte, c *Rules, nowMs int64) (Checked, error) {
 	return checked, nil
 }
 
-func (c *Rules) largerThanSegment(records []byte) error {
+func (c *batchRules) largerThanSegment(records []byte) error {
 	return fmt.Errorf("%w: %d bytes, segment.bytes is %d", ErrBatchTooLarge, len(records), c.SegmentBytes)
 }
 
 // checkBatch looks at the header, in Kafka's order.
-func checkBatch(v batch.View, c *Rules) error {
+func checkBatch(v batch.View, c *batchRules) error {
 	if c.FromClient && v.BaseOffset() != 0 {
 		return fmt.Errorf("%w: base offset %d, a producer must send 0", ErrInvalidRecord, v.BaseOffset())
 	}

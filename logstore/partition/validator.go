@@ -30,7 +30,7 @@ func (v Validator) Check(records []byte, origin Origin,
 	l := v.log
 	contain.Point("validation", l.Topic)
 	rules := v.rules(origin, budget)
-	checked, err = Records(records, &rules, l.Env.NowMs())
+	checked, err = validateBatches(records, &rules, l.Env.NowMs())
 	if err != nil && errors.Is(err, batch.ErrOverBudget) {
 		return checked, err
 	}
@@ -59,7 +59,7 @@ func (v Validator) Recode(dst, one []byte, budget *batch.Budget) (checked Checke
 	l := v.log
 	contain.Point("recode", l.Topic)
 	rules := v.rules(OriginClient, budget)
-	checked, err = Recode(dst, one, &rules, l.Env.NowMs())
+	checked, err = recodeBatch(dst, one, &rules, l.Env.NowMs())
 	if err != nil {
 		return checked, l.Wrap(err)
 	}
@@ -70,8 +70,8 @@ func (v Validator) Recode(dst, one []byte, budget *batch.Budget) (checked Checke
 	return checked, nil
 }
 
-func (v Validator) rules(origin Origin, budget *batch.Budget) Rules {
-	return Rules{
+func (v Validator) rules(origin Origin, budget *batch.Budget) batchRules {
+	return batchRules{
 		Config:     v.log.Config(),
 		Topic:      v.log.Topic,
 		Partition:  v.log.ID,

@@ -89,17 +89,6 @@ func (l *List) Trimmed(logStart, localStart int64) (f *remotelog.File, changed b
 	return f, len(f.Segments) < len(l.file.Segments) || logStart >= localStart
 }
 
-// Expired applies retention to a log whose local part rules describes. It returns how many segments
-// may go, and where the rest of the log begins. l must not be nil.
-func (l *List) Expired(rules RetentionRules, localStart int64) (count, next int64, reason string) {
-	rules.TotalBytes += l.sizeBytes
-	n, reason := rules.DeletableRemote(l.file.Segments)
-	if n < len(l.file.Segments) {
-		return int64(n), l.file.Segments[n].BaseOffset, reason
-	}
-	return int64(n), localStart, reason
-}
-
 // Relocated returns the file with the objects that archived has for the same segments, and how many
 // of them are new. l must not be nil.
 func (l *List) Relocated(archived []remotelog.Segment) (*remotelog.File, int) {

@@ -42,9 +42,6 @@ func Check(logs []*partition.Log, nowMs int64, paced func(logs []*partition.Log,
 	}
 }
 
-// Apply is Check for one log.
-func Apply(l *partition.Log, nowMs int64) error { return apply(l, nowMs, allLimits) }
-
 // ApplyLogStart deletes the segments below the log start, whatever the limits of time and size are.
 func ApplyLogStart(l *partition.Log) error { return apply(l, l.Env.NowMs(), logStartOnly) }
 
@@ -81,9 +78,9 @@ func expire(l *partition.Log, nowMs int64, by scope) (found bool, err error) {
 	return found || foundLocal, err
 }
 
-func rulesOf(l *partition.Log, nowMs int64, by scope) remote.RetentionRules {
+func rulesOf(l *partition.Log, nowMs int64, by scope) Rules {
 	c := l.Config()
-	return remote.RetentionRules{
+	return Rules{
 		Delete:         c.CleanupDelete && !l.Mirror().ReadOnly(c), // a copy follows its source's start
 		RetentionBytes: c.RetentionBytes,
 		RetentionMs:    c.RetentionMs,
@@ -104,19 +101,24 @@ func expireRemote(edit partition.Edit, nowMs int64, by scope) (found, left bool)
 		return false, false
 	}
 	localStart := local[0].BaseOffset
-	total, _ := list.Counts()
-	count, start, reason := list.Expired(rulesOf(l, nowMs, by), localStart)
+	all, rules := list.Segments(), rulesOf(l, nowMs, by)
+	rules.TotalBytes += list.SizeBytes()
+	count, reason := rules.deletableRemote(all)
 	switch c := l.Config(); {
 	case c.DeleteRemote && !c.RemoteStorage && by == allLimits:
-		count, start, reason = total, localStart, "remote.log.delete.on.disable"
+		count, reason = len(all), "remote.log.delete.on.disable"
 	case list.Lost() != nil:
 		return l.LogStartOffset() >= localStart, false
 	case count == 0:
 		return false, true
 	}
+	start := localStart
+	if count < len(all) {
+		start = all[count].BaseOffset
+	}
 	start = edit.AdvanceStart(start)
 	l.Logger().Info("remote segments deleted", "segments", count, "logStartOffset", start, "reason", reason)
-	return true, count < total
+	return true, count < len(all)
 }
 
 func expireLocal(edit partition.Edit, nowMs int64, by scope) (found bool, err error) {

@@ -7,8 +7,8 @@ import (
 
 	"kaas/internal/contain"
 	"kaas/logstore/partition"
-	"kaas/logstore/remote"
 	"kaas/logstore/remotelog"
+	"kaas/logstore/retention"
 	"kaas/logstore/segment"
 )
 
@@ -180,7 +180,7 @@ func findDue(edit partition.Edit, c *partition.Config, nowMs int64) (d due, err 
 		return due{}, nil
 	}
 	d = due{all: l.Segments().All, stable: l.LastStableOffset(), high: l.HighWatermark()}
-	rules := remote.RetentionRules{
+	rules := retention.Rules{
 		Delete:         true,
 		Local:          true,
 		RetentionBytes: c.LocalRetentionBytes,

@@ -40,7 +40,7 @@ const (
 
 // trusts says whether the header of a batch is taken for its records. A coordinator's is. A client's
 // is only under TrustCompressed, when no other setting needs the records and the header is plausible.
-func (c *Rules) trusts(v batch.View, nowMs int64) bool {
+func (c *batchRules) trusts(v batch.View, nowMs int64) bool {
 	if !c.FromClient {
 		return c.LogAppendTime || v.IsControl() || c.inBounds(v.BaseTimestamp(), nowMs) && c.inBounds(v.MaxTimestamp(), nowMs)
 	}
@@ -57,19 +57,19 @@ func (c *Rules) trusts(v batch.View, nowMs int64) bool {
 	return c.LogAppendTime || largest >= max(first, 0) && c.inBounds(first, nowMs) && c.inBounds(largest, nowMs)
 }
 
-func (c *Rules) inBounds(timestampMs, nowMs int64) bool {
+func (c *batchRules) inBounds(timestampMs, nowMs int64) bool {
 	early, late := nowMs-timestampMs, timestampMs-nowMs
 	return timestampMs == batch.NoTimestamp ||
 		(early <= c.TimestampBeforeMaxMs || c.TimestampBeforeMaxMs < 0) && (late <= c.TimestampAfterMaxMs || c.TimestampAfterMaxMs < 0)
 }
 
-func (c *Rules) bounds() batch.Bounds {
+func (c *batchRules) bounds() batch.Bounds {
 	return batch.Bounds{MaxRecordBytes: c.MaxDecompressedBytes, Budget: c.Budget}
 }
 
 // checkRecords refuses the batch if one of its records is bad, and otherwise returns their largest
 // timestamp. A good batch takes one pass. A second one names the records that break a rule of the topic.
-func checkRecords(v batch.View, c *Rules, nowMs int64) (largestMs int64, err error) {
+func checkRecords(v batch.View, c *batchRules, nowMs int64) (largestMs int64, err error) {
 	sum, err := v.Summarize(c.bounds())
 	if err != nil {
 		return 0, unreadable(err)
@@ -96,7 +96,7 @@ func unreadable(err error) error {
 }
 
 // listFaults is LogValidator.validateRecord for each record, and processRecordErrors.
-func listFaults(v batch.View, c *Rules, nowMs int64) error {
+func listFaults(v batch.View, c *batchRules, nowMs int64) error {
 	var s batch.Scanner
 	s.Open(v, c.bounds())
 	defer s.Close()
@@ -141,7 +141,7 @@ const (
 	clientSetAppendTime
 )
 
-func (c *Rules) faultOf(v batch.View, r *batch.Scanner, nowMs int64) fault {
+func (c *batchRules) faultOf(v batch.View, r *batch.Scanner, nowMs int64) fault {
 	switch {
 	case c.CleanupCompact && r.KeyBytes < 0:
 		return missingKey
@@ -155,7 +155,7 @@ func (c *Rules) faultOf(v batch.View, r *batch.Scanner, nowMs int64) fault {
 	return noFault
 }
 
-func (c *Rules) describe(f fault, v batch.View, r *batch.Scanner, nowMs int64) string {
+func (c *batchRules) describe(f fault, v batch.View, r *batch.Scanner, nowMs int64) string {
 	switch f {
 	case missingKey:
 		return fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d", c.Topic, c.Partition)

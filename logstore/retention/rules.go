@@ -1,12 +1,12 @@
-package remote
+package retention
 
 import (
 	"kaas/logstore/remotelog"
 	"kaas/logstore/segment"
 )
 
-// RetentionRules are what a log's retention goes by.
-type RetentionRules struct {
+// Rules are the limits and the state of one log. They decide which segments expire, and delete nothing.
+type Rules struct {
 	Delete         bool  // cleanup.policy has delete
 	RetentionBytes int64 // -1: any size
 	RetentionMs    int64 // -1: any age
@@ -19,9 +19,9 @@ type RetentionRules struct {
 	NowMs                               int64
 }
 
-// Deletable counts the oldest segments that may go, and says why the last of them may (UnifiedLog.deleteOldSegments). Caller:
-// Log.mu of the segments.
-func (r *RetentionRules) Deletable(all []*segment.Segment) (n int, reason string, err error) {
+// Deletable counts the oldest segments that have expired, and gives the reason for the last of them
+// (UnifiedLog.deleteOldSegments). The caller keeps appends out; see partition.Locked.
+func (r *Rules) Deletable(all []*segment.Segment) (n int, reason string, err error) {
 	surplus := r.surplus()
 	for i, g := range all {
 		end, size := g.EndOffset.Load(), g.SizeBytes.Load()
@@ -43,8 +43,8 @@ func (r *RetentionRules) Deletable(all []*segment.Segment) (n int, reason string
 	return n, reason, err
 }
 
-// DeletableRemote is Deletable for the remote segments, which come first in a log. TotalBytes includes them.
-func (r *RetentionRules) DeletableRemote(all []remotelog.Segment) (n int, reason string) {
+// deletableRemote is Deletable for the remote segments, which come first in a log. TotalBytes includes them.
+func (r *Rules) deletableRemote(all []remotelog.Segment) (n int, reason string) {
 	surplus := r.surplus()
 	for _, g := range all {
 		why := r.reason(g.EndOffset, g.SizeBytes, surplus, func() int64 {
@@ -59,7 +59,7 @@ func (r *RetentionRules) DeletableRemote(all []remotelog.Segment) (n int, reason
 }
 
 // surplus is by how many bytes the log is too large.
-func (r *RetentionRules) surplus() int64 {
+func (r *Rules) surplus() int64 {
 	if !r.Delete || r.RetentionBytes < 0 {
 		return -1
 	}
@@ -67,7 +67,7 @@ func (r *RetentionRules) surplus() int64 {
 }
 
 // reason says why the oldest segment may go, or is empty. newestMs is called only if its age decides.
-func (r *RetentionRules) reason(end, size, surplus int64, newestMs func() int64) string {
+func (r *Rules) reason(end, size, surplus int64, newestMs func() int64) string {
 	switch {
 	case end <= r.LogStart:
 		return "below the log start offset"

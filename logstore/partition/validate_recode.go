@@ -2,13 +2,13 @@ package partition
 
 import "kaas/codec/batch"
 
-// Recode checks the one batch of a client, and appends it to dst in the topic's codec
+// recodeBatch checks the one batch of a client, and appends it to dst in the topic's codec
 // (LogValidator.validateMessagesAndAssignOffsetsCompressed). The limits on size hold for both batches.
-func Recode(dst, records []byte, c *Rules, nowMs int64) (Checked, error) {
+func recodeBatch(dst, records []byte, c *batchRules, nowMs int64) (Checked, error) {
 	config, strict := *c.Config, *c
 	config.TrustCompressed = false
 	strict.Config = &config
-	checked, err := Records(records, &strict, nowMs)
+	checked, err := validateBatches(records, &strict, nowMs)
 	if err != nil {
 		return Checked{}, err
 	}
