@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"kaas/internal/testkit/sharedwrites/sync"
 	"kaas/internal/vfs"
 	"kaas/logstore/segment"
 )
