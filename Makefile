@@ -248,7 +248,7 @@ bench-table: build
 
 ## Performance: the tables and the plots of the docs, from the results of make bench ROWS=page
 bench-docs: build
-	./kaas bench table --into README.md,docs/benchmarks.md --plot docs/images/headline.svg $(BENCHFLAGS)
+	./kaas bench table --into README.md,docs/benchmarks.md,docs/reference/benchmarks.md --plot docs/images/headline.svg $(BENCHFLAGS)
 
 # A new profile for the build, from the loads of the headline and four others, against kaas alone.
 ## Performance: a new profile for the optimized build
