@@ -26,7 +26,7 @@ func (s *Store) Close(ctx context.Context) error {
 	s.closed = true
 	s.mu.Unlock()
 	s.compactor.Stop()
-	s.healer.Stop()
+	s.retrier.Stop()
 	s.mover.Stop()
 	s.probes.Stop()
 	if s.fence.Err() != nil {
@@ -61,8 +61,8 @@ func (s *Store) Close(ctx context.Context) error {
 		p.Close()
 	}
 	s.segments.StopAhead() // nobody appends any more
-	s.janitor.Doomed.Release(math.MaxInt64)
-	s.segments.Bury()
+	s.segments.Deletions.ReleaseDue(math.MaxInt64)
+	s.segments.Cache.RemoveObsolete()
 	s.segments.Reclaim.Flush(ctx) // last, and no failure if it takes too long: the next start removes the rest
 	return errors.Join(append(errs, s.unlock())...)
 }
@@ -73,7 +73,7 @@ func (s *Store) stopWorkers() {
 		d.Commits.Hurry()
 	}
 	s.compactor.Wait()
-	s.healer.Wait()
+	s.retrier.Wait()
 	s.mover.Wait()
 	s.probes.Wait()
 	s.evictions.Stop()

@@ -243,8 +243,8 @@ func TestReaderOverTenGenerations(t *testing.T) {
 			t.Fatal("nothing to clean")
 		}
 		h.s.ApplyRetention()
-		h.s.janitor.Doomed.Release(1 << 62)
-		h.s.segments.Bury()
+		h.s.segments.Deletions.ReleaseDue(1 << 62)
+		h.s.segments.Cache.RemoveObsolete()
 		if slices.Equal(p.Segments().All, generations[generation].All) {
 			t.Fatal("the list did not change")
 		}
@@ -262,7 +262,7 @@ func TestReaderOverTenGenerations(t *testing.T) {
 		held[i].slice.Release()
 	}
 	testutil.Eventually(t, func() error {
-		h.s.segments.Bury()
+		h.s.segments.Cache.RemoveObsolete()
 		entries, err := vfs.OS.List(p.Path())
 		if err != nil {
 			return err

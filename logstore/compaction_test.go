@@ -29,8 +29,8 @@ func cleanNow(t *testing.T, p *Partition) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.store.janitor.Doomed.Release(p.store.upMs())
-	p.store.segments.Bury()
+	p.store.segments.Deletions.ReleaseDue(p.store.upMs())
+	p.store.segments.Cache.RemoveObsolete()
 	return true
 }
 

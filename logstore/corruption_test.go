@@ -354,16 +354,16 @@ func TestUnreadableLogIsNoWrongIndex(t *testing.T) {
 	}
 	g := p.Segments().All[0]
 	last := g.EndOffset.Load() - 1
-	want, err := g.Locate(last)
+	want, err := g.Index.Locate(last)
 	if err != nil || want == 0 {
 		t.Fatalf("position %d, %v: the test proves nothing", want, err)
 	}
 	now.Store(true)
-	if at, err := g.Locate(last); !errors.Is(err, unix.EIO) {
+	if at, err := g.Index.Locate(last); !errors.Is(err, unix.EIO) {
 		t.Errorf("position %d, %v on a disk that can't be read", at, err)
 	}
 	now.Store(false)
-	if at, err := g.Locate(last); at != want || err != nil {
+	if at, err := g.Index.Locate(last); at != want || err != nil {
 		t.Errorf("position %d, %v afterwards, want %d", at, err, want)
 	}
 	if strings.Contains(h.logs.String(), "index rebuilt") {

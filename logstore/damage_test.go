@@ -664,8 +664,8 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 		t.Fatal("the segment is gone")
 	}
 	defer g.Release()
-	want, err := g.PositionBefore(1500)
-	if err != nil || g.Writable() != nil || g.IndexBytes() < 2*4096 {
+	want, err := g.Index.PositionBefore(1500)
+	if err != nil || g.Index.Writable() != nil || g.Index.SizeBytes() < 2*4096 {
 		t.Fatalf("not mapped: %v", err)
 	}
 	p.SetConfig(func() Config { c := *p.Config(); c.IndexIntervalBytes = 100_000; return c }())
@@ -693,7 +693,7 @@ func TestIndexMapsOutliveARecovery(t *testing.T) {
 	if st, err := fsys.Stat(g.Path(layout.IndexSuffix)); err != nil || st.SizeBytes > 100 {
 		t.Fatalf("the index was to become short: %d bytes, %v", st.SizeBytes, err)
 	}
-	if got, err := g.PositionBefore(1500); err != nil || got != want {
+	if got, err := g.Index.PositionBefore(1500); err != nil || got != want {
 		t.Errorf("position %d, want %d, %v", got, want, err)
 	}
 }

@@ -14,11 +14,11 @@ func (s *Store) newEnv() *partition.Env {
 		Memory:         partition.NewMemory(&s.memory, s.clock),
 		Committer:      s.committer,
 		Janitor:        s.janitor,
-		Healer:         s.healer,
+		Retrier:        s.retrier,
 		Validations:    &s.counters.ValidationCounters,
 		Advanced:       s.advanced,
 		Failed:         s.failed,
-		CloseIdleFiles: s.letGo,
+		CloseIdleFiles: s.closeIdle,
 		WriteOffsets: func(d *partition.LogDir, starts map[*partition.Log]int64) error {
 			return s.writeCheckpoints(s.logDirs[d], starts)
 		},

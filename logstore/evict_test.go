@@ -92,8 +92,7 @@ func TestEvictionKeepsTheLog(t *testing.T) {
 	succeed(t, err)
 	before, size := content(t, &held), l.p.SizeBytes()
 	l.b.evict(t, l.p)
-	l.s.janitor.Doomed.Release(1 << 62)
-	l.s.segments.FreeDead(l.dir())
+	l.s.segments.FreeDeleted(l.dir())
 	after := make([]byte, held.Len)
 	if succeed(t, held.CopyTo(after)); !slices.Equal(before, after) {
 		t.Error("a reader lost its segment")

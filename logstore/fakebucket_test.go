@@ -11,8 +11,8 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/logstore/layout"
-	"kaas/logstore/partition"
 	"kaas/logstore/remotelog"
+	"kaas/logstore/segment"
 )
 
 // fakeBucket is the archiver, the bucket and the cache in one. Each range is a file of its own.
@@ -52,7 +52,7 @@ func (b *fakeBucket) archive(t testing.TB, p *Partition) (offered []remotelog.Se
 			v, rest, err := batch.Next(log)
 			succeed(t, err)
 			s.EndOffset = v.LastOffset() + 1
-			s.Untimed = s.Untimed || partition.IsUntimed(v)
+			s.Untimed = s.Untimed || segment.IsUntimed(v)
 			if log, s.LastHeaderSum = rest, remotelog.HeaderSum(v); v.MaxTimestamp() > s.MaxTimestampMs {
 				s.MaxTimestampMs, s.MaxTimestampAt = v.MaxTimestamp(), v.LastOffset()
 			}

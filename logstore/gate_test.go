@@ -81,7 +81,7 @@ func TestFrozenVolumeHoldsOnlyItsWriters(t *testing.T) {
 		}
 		await(t, healthy, r.LastOffset+1)
 	}
-	h.s.letGo()
+	h.s.closeIdle()
 
 	thaw()
 	writers.Wait()

@@ -8,7 +8,7 @@ import (
 // newJanitor is what is done in the background, and when.
 func newJanitor(s *Store) *partition.Janitor[*partition.Log] {
 	o := &s.options
-	return partition.NewJanitor(s.segments, partition.Chores[*partition.Log]{
+	return partition.NewJanitor(s.segments, partition.JanitorTasks[*partition.Log]{
 		WriteOut: func(l *partition.Log) {
 			if err := partition.WriteSeals(l); err != nil {
 				l.Logger().Warn("cannot write the indexes of a sealed segment; retrying at the next checkpoint", "error", err)
@@ -20,7 +20,7 @@ func newJanitor(s *Store) *partition.Janitor[*partition.Log] {
 		Remove:    s.segments.Reclaim.Remove,
 		DiskFull:  s.diskFull,
 		Reindexed: s.rewriteIndexes,
-		LetGo:     s.letGo,
+		CloseIdle: s.closeIdle,
 		ManyOpen:  s.manySealedOpen,
 		Checkpoint: func() {
 			if s.fence.Err() != nil {

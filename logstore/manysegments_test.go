@@ -92,7 +92,7 @@ func manySegments(t *testing.T, h *harness, segments int, logf func(string, ...a
 			t.Fatal(ok, err)
 		}
 	})
-	logf("%d descriptors, %d maps", descriptors()-fds, h.s.segments.MapsInUse())
+	logf("%d descriptors, %d maps", descriptors()-fds, h.s.segments.Cache.MapsInUse())
 	timed("retention that finds nothing", h.s.ApplyRetention)
 	timed("half of it is deleted", func() {
 		if _, err := p.DeleteRecords(int64(segments / 2)); err != nil {

@@ -86,7 +86,7 @@ func TestTruncatedIndexIsRebuilt(t *testing.T) {
 				}
 				check()
 				testutil.Eventually(t, func() error {
-					if p.Segments().All[0].StaleIndexFiles() {
+					if p.Segments().All[0].Index.StaleFiles() {
 						return errors.New("the rebuilt index is not written")
 					}
 					return nil
@@ -159,7 +159,7 @@ func TestTruncatedLogFailsOnlyItsReads(t *testing.T) {
 	held.Release()
 	s := h.s
 	h.stop()
-	if files, maps := s.segments.OpenFiles(), s.segments.MapsInUse(); files != 0 || maps != 0 {
+	if files, maps := s.segments.Cache.OpenFiles(), s.segments.Cache.MapsInUse(); files != 0 || maps != 0 {
 		t.Errorf("%d files and %d maps are left after the stop", files, maps)
 	}
 }

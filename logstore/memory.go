@@ -25,11 +25,11 @@ func (s *Store) initMemory() {
 	if s.memory.LimitBytes == 0 {
 		s.memory.LimitBytes = budget.Unlimited
 	}
-	s.segments.LimitHeapIndexes(s.memory.LimitBytes / sealedIndexMemoryRatio)
-	s.segments.CountMapsIn(budget.NewShare("", s.memory.LimitBytes/pageTableMemoryRatio))
+	s.segments.Cache.LimitHeapIndexes(s.memory.LimitBytes / sealedIndexMemoryRatio)
+	s.segments.Cache.CountMapsIn(budget.NewShare("", s.memory.LimitBytes/pageTableMemoryRatio))
 	s.segments.LimitAborted(s.memory.LimitBytes / sealedIndexMemoryRatio)
 	s.sealedJournals = budget.NewShare("", s.memory.LimitBytes/journalMemoryRatio)
-	s.segments.CountDeletedIn(s.memory.Segments)
+	s.segments.Deletions.CountIn(s.memory.Segments)
 }
 
 func (s *Store) journalHalfBytes() int64 {

@@ -248,7 +248,7 @@ func TestIndexesFollowTheMemoryLimit(t *testing.T) {
 	for n := range 500 {
 		put(t, p, records(fmt.Sprintf("%05000d", n)))
 	}
-	if entries := p.Segments().Active().Writable().Offsets.Len(); entries > 100 {
+	if entries := p.Segments().Active().Index.Writable().Offsets.Len(); entries > 100 {
 		t.Errorf("the index has %d entries", entries)
 	}
 	if got := values(t, p, 333, ReadUncommitted); len(got) != 167 {
@@ -291,7 +291,7 @@ func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 		}
 	}
 	changes := []func(){
-		func() {}, h.s.letGo, h.restart, restartWithout("leader-epoch-checkpoint"),
+		func() {}, h.s.closeIdle, h.restart, restartWithout("leader-epoch-checkpoint"),
 		restartWithout("*.txnindex"), restartWithout("*.snapshot"), removeFiles,
 	}
 	for step, change := range changes {
@@ -303,7 +303,7 @@ func TestAbortedTransactionsLeaveTheMemory(t *testing.T) {
 		aborted, err := p.Reader().Aborted(nil, 0, 400, nil)
 		inMemory := 0
 		for _, g := range p.Segments().All {
-			inMemory += g.AbortedCount()
+			inMemory += g.Txns.InMemory()
 		}
 		if err != nil || len(aborted) != 200 || inMemory > 50 {
 			t.Errorf("step %d: %d found, %d in memory: %v", step, len(aborted), inMemory, err)

@@ -335,7 +335,7 @@ func TestReadersOverAMove(t *testing.T) {
 	}
 	h.restart() // nothing is open
 	p = h.partition("t", config)
-	if n := h.s.segments.OpenFiles(); n != 0 {
+	if n := h.s.segments.Cache.OpenFiles(); n != 0 {
 		t.Fatalf("%d files are open after a clean start", n)
 	}
 	was := p.Segments().All
@@ -360,7 +360,7 @@ func TestReadersOverAMove(t *testing.T) {
 		}
 		return err
 	})
-	if n := h.s.segments.OpenFiles(); n > 2 {
+	if n := h.s.segments.Cache.OpenFiles(); n > 2 {
 		t.Errorf("%d files are open after the move, one is read and one is active", n)
 	}
 	for i, g := range was {

@@ -27,7 +27,7 @@ func TestOpenFilesDoNotGrowWithSegments(t *testing.T) {
 			atMost := func(when string, files, maps int64) {
 				t.Helper()
 				testutil.Eventually(t, func() error {
-					if f, m := h.s.segments.OpenFiles(), h.s.segments.MapsInUse(); f > files || m > maps {
+					if f, m := h.s.segments.Cache.OpenFiles(), h.s.segments.Cache.MapsInUse(); f > files || m > maps {
 						return fmt.Errorf("%s: %d open files and %d maps", when, f, m)
 					}
 					return nil
@@ -75,13 +75,13 @@ func TestRollsCannotOutrunTheLimit(t *testing.T) {
 	const limit = 20
 	h := start(t, func(o *Options) { o.FS, o.OpenFiles = unsynced{vfs.OS}, limit })
 	p := h.partition("t", func(c *Config) { c.SegmentBytes, c.FlushMessages = 100, math.MaxInt64 })
-	h.s.lettingGo.Lock()
-	defer h.s.lettingGo.Unlock()
+	h.s.closeIdleMu.Lock()
+	defer h.s.closeIdleMu.Unlock()
 	for i := range 10 * limit {
 		if _, err := tryAppend(p, records("v"), AppendOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if open := h.s.segments.OpenFiles(); open > 2*limit {
+		if open := h.s.segments.Cache.OpenFiles(); open > 2*limit {
 			t.Fatalf("%d files are open after %d rolls, the limit is %d", open, i, limit)
 		}
 	}

@@ -29,7 +29,7 @@ func TestPartitionsTakeTurnsWithPageTables(t *testing.T) {
 			defer s.Release()
 			return s.Mem != nil
 		})
-		if maps := h.s.segments.MapsInUse(); maps > tables {
+		if maps := h.s.segments.Cache.MapsInUse(); maps > tables {
 			t.Fatalf("%d maps", maps)
 		}
 	}

@@ -167,9 +167,9 @@ func TestPinnedReaders(t *testing.T) {
 		t.Fatalf("retention left %d bytes from offset %d on", p.SizeBytes(), p.LogStartOffset())
 	}
 	testutil.Eventually(t, func() error {
-		h.s.janitor.Doomed.Release(1 << 62)
-		h.s.segments.Bury()
-		if n := h.s.segments.MapsInUse(); n > 20 {
+		h.s.segments.Deletions.ReleaseDue(1 << 62)
+		h.s.segments.Cache.RemoveObsolete()
+		if n := h.s.segments.Cache.MapsInUse(); n > 20 {
 			return fmt.Errorf("%d maps are left", n)
 		}
 		return nil

@@ -111,7 +111,7 @@ func (s *Store) renameAway(p *Partition, to string) error {
 	s.withdraw(p)
 	x := p.BeginExclusive() // wait for whoever still writes files at this path
 	defer x.End()
-	s.segments.CloseReleased() // on NFS, an open file would keep a delegation from the successor
+	s.segments.Cache.CloseObsolete() // on NFS, an open file would keep a delegation from the successor
 	if err := s.fs.Rename(p.Path(), to); err != nil {
 		return err
 	}

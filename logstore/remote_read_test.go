@@ -248,8 +248,8 @@ func TestManyRemoteSegments(t *testing.T) {
 	took, each := time.Since(began), (heap()-before)/count
 	l.configure()
 	t.Logf("the start took %v and %d bytes a segment", took, each)
-	if got := l.p.Tier.Tiers(); got.RemoteSegments != count || got.RemoteBytes != count<<30 || each > 250 || l.s.segments.OpenFiles() > 1 {
-		t.Fatalf("%+v, %d bytes each, %d open files", got, each, l.s.segments.OpenFiles())
+	if got := l.p.Tier.Tiers(); got.RemoteSegments != count || got.RemoteBytes != count<<30 || each > 250 || l.s.segments.Cache.OpenFiles() > 1 {
+		t.Fatalf("%+v, %d bytes each, %d open files", got, each, l.s.segments.Cache.OpenFiles())
 	}
 	l.produce(3)
 	if l.b.evict(t, l.p); l.p.Tier.Tiers().RemoteSegments != count+1 || l.p.LogStartOffset() != 0 {

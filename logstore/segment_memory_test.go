@@ -59,8 +59,8 @@ func TestRollsWaitForMemory(t *testing.T) {
 		}
 		// The first roll is free. The next ones come after 1, 1 and 2 MiB.
 		refusals := h.o.Memory.Segments.Usage().Refusals
-		if localSegments(p) != 5 || refusals != 4 || h.s.segments.MapsInUse() > 40 {
-			t.Errorf("%s: %d segments, %d refusals, %d maps", key, localSegments(p), refusals, h.s.segments.MapsInUse())
+		if localSegments(p) != 5 || refusals != 4 || h.s.segments.Cache.MapsInUse() > 40 {
+			t.Errorf("%s: %d segments, %d refusals, %d maps", key, localSegments(p), refusals, h.s.segments.Cache.MapsInUse())
 		}
 		if n := strings.Count(h.logs.String(), "memory for segments is full"); n != 1 {
 			t.Errorf("%s: %d warnings", key, n)
@@ -135,7 +135,7 @@ func TestSegmentsAreCountedOnce(t *testing.T) {
 	counted("a recovery", 10)
 	succeed(t, h.s.MoveTo("t", 0, "/b"))
 	h.s.mover.Wait()
-	h.s.janitor.Doomed.Release(math.MaxInt64)
+	h.s.segments.Deletions.ReleaseDue(math.MaxInt64)
 	counted("a move", 10)
 	h.stop()
 	counted("a stop", 0)
@@ -145,7 +145,7 @@ func TestSegmentsAreCountedOnce(t *testing.T) {
 	_, err := h.partition("t").DeleteRecords(4)
 	succeed(t, err)
 	counted("DeleteRecords", 10)
-	h.s.janitor.Doomed.Release(math.MaxInt64)
+	h.s.segments.Deletions.ReleaseDue(math.MaxInt64)
 	counted("file.delete.delay.ms", 6)
 	succeed(t, h.s.Delete("t", 0))
 	counted("a deletion", 0)
@@ -210,7 +210,7 @@ func TestCleanerHoldsFewAbortedTransactions(t *testing.T) {
 		t.Errorf("%d records are left: %v", len(left), left[:min(len(left), 20)])
 	}
 	for _, g := range p.Segments().All {
-		if aborted, err := g.AbortedTxns(); err != nil || len(aborted) > 5 {
+		if aborted, err := g.Txns.Entries(); err != nil || len(aborted) > 5 {
 			t.Errorf("a segment has %d aborted transactions: %v", len(aborted), err)
 		}
 	}

@@ -160,7 +160,7 @@ func (s *Store) closeFenced(ctx context.Context) error {
 			p.Close()
 		}
 		s.segments.StopAhead()
-		s.segments.CloseReleased()
+		s.segments.Cache.CloseObsolete()
 		stopped <- errors.Join(errs...)
 	}()
 	select {

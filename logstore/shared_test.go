@@ -524,7 +524,7 @@ func TestSharedNetworkVolumeHasAJournalAndNoLocksOrMaps(t *testing.T) {
 	}
 	h.restart()
 	expect(t, h.partition("a"), want...)
-	if n := h.s.segments.MapsInUse(); n != 0 || !h.s.SeveralVolumes() {
+	if n := h.s.segments.Cache.MapsInUse(); n != 0 || !h.s.SeveralVolumes() {
 		t.Errorf("%d maps, appends leave the event loops: %v", n, h.s.SeveralVolumes())
 	}
 }

@@ -67,7 +67,7 @@ type Store struct {
 	committer *commit.Committer
 	janitor   *partition.Janitor[*partition.Log]
 	compactor *compaction.Compactor
-	healer    *partition.Retrier[*partition.Log]
+	retrier   *partition.Retrier[*partition.Log]
 	mover     *dirmove.Mover
 	probes    dirProbes
 	deleting  sync.Map // *Partition → deletionStep
@@ -82,10 +82,10 @@ type Store struct {
 	memory         budget.Budget
 	sealedJournals *budget.Share // the records that all takeovers have in memory
 
-	turns      keyedMutex[checkpoint.Key] // Ensure and Delete of one partition at a time
-	lettingGo  sync.Mutex                 // one letGo at a time
-	partitions *partitionMap[*Partition]  // writer: mu
-	transfers  transfers
+	turns       keyedMutex[checkpoint.Key] // Ensure and Delete of one partition at a time
+	closeIdleMu sync.Mutex                 // one closeIdle at a time
+	partitions  *partitionMap[*Partition]  // writer: mu
+	transfers   transfers
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -179,12 +179,12 @@ func newStore(o Options) (*Store, error) {
 	s.segments.OnColdRead(s.checkWriteBack)
 	s.initMemory()
 	s.initShared()
-	s.segments.LimitFiles(min(o.OpenFiles, limits.OpenFiles))
+	s.segments.Cache.LimitFiles(min(o.OpenFiles, limits.OpenFiles))
 	s.committer = commit.NewCommitter(o.FlushWorkers, s.upMs, &s.counters.Counters)
 	s.segments.Reclaim.Busy = func() bool { return s.committer.AskedWithin(reclaimBusyMs) }
 	s.janitor = newJanitor(s)
 	s.compactor = newCompactor(s)
-	s.healer = newRetrier(s.options.ReopenIntervalMs)
+	s.retrier = newRetrier(s.options.ReopenIntervalMs)
 	s.mover = dirmove.New(moveStore{s}, o.MoveMaxBytesPerSecond)
 	s.evictions = tier.Evictions{
 		Segments:  &s.counters.EvictedSegments,

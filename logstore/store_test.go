@@ -96,9 +96,9 @@ func (h *harness) kill() {
 	h.t.Helper()
 	s := h.s
 	s.compactor.Stop()
-	s.healer.Stop()
+	s.retrier.Stop()
 	s.compactor.Wait()
-	s.healer.Wait()
+	s.retrier.Wait()
 	s.mover.Stop()
 	s.mover.Wait()
 	s.probes.Stop()
@@ -115,8 +115,8 @@ func (h *harness) kill() {
 		p.Close()
 	}
 	s.segments.StopAhead()
-	s.janitor.Doomed.Release(1 << 62)
-	s.segments.Bury()
+	s.segments.Deletions.ReleaseDue(1 << 62)
+	s.segments.Cache.RemoveObsolete()
 	s.segments.Reclaim.Flush(context.Background())
 	if err := s.unlock(); err != nil {
 		h.t.Error(err)

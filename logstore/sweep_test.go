@@ -83,12 +83,12 @@ func TestSweepsResumeAfterAnObstacle(t *testing.T) {
 				h, p := startWithClosedSegments(t)
 				obstacle(t, p, func() {
 					passSeconds(5)
-					if open := h.s.segments.OpenFiles(); open != sweptSegments {
+					if open := h.s.segments.Cache.OpenFiles(); open != sweptSegments {
 						t.Errorf("%d files are open during the obstacle, want %d", open, sweptSegments)
 					}
 				})
 				passSeconds(3)
-				if open := h.s.segments.OpenFiles(); open != 0 {
+				if open := h.s.segments.Cache.OpenFiles(); open != 0 {
 					t.Errorf("%d files are open after the obstacle, want 0", open)
 				}
 			})
@@ -110,7 +110,7 @@ func TestSweepsEndWhileFewSegmentsAreOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 		passSeconds(5)
-		if open := h.s.segments.OpenFiles(); open != 2 {
+		if open := h.s.segments.Cache.OpenFiles(); open != 2 {
 			t.Errorf("%d files are open, want the held one and the one that was just read", open)
 		}
 	})

@@ -94,8 +94,8 @@ func compactNow(t *testing.T, p *Partition) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.store.janitor.Doomed.Release(p.store.upMs())
-	p.store.segments.Bury()
+	p.store.segments.Deletions.ReleaseDue(p.store.upMs())
+	p.store.segments.Cache.RemoveObsolete()
 }
 
 // TestTakeoverHonoursTheLength: what the zombie appends to the linked file never becomes part of the log.

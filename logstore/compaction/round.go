@@ -99,7 +99,7 @@ func holdCleanable(l *partition.Log, plan Plan) (held []*segment.Segment, dirtyA
 		}
 		held = append(held, g)
 		if g.BaseOffset < plan.FirstDirtyOffset && plan.FirstDirtyOffset < g.EndOffset.Load() {
-			if dirtyAt, err = g.Locate(plan.FirstDirtyOffset); err != nil {
+			if dirtyAt, err = g.Index.Locate(plan.FirstDirtyOffset); err != nil {
 				return held, 0, err
 			}
 		}
@@ -118,12 +118,12 @@ func groupBelow(held []*segment.Segment, end int64, c *partition.Config,
 		if g.BaseOffset >= end {
 			break
 		}
-		aborted, err := g.AbortedTxns()
+		aborted, err := g.Txns.Entries()
 		if err != nil {
 			return nil, partition.StorageError(err)
 		}
 		fits := sizeBytes+g.SizeBytes.Load() <= int64(c.SegmentBytes) &&
-			indexBytes+g.IndexBytes() <= maxIndexBytes &&
+			indexBytes+g.Index.SizeBytes() <= maxIndexBytes &&
 			abortedCount+int64(len(aborted)) <= maxAborted &&
 			g.EndOffset.Load()-1-baseOffset <= math.MaxInt32
 		if len(groups) == 0 || !fits {
@@ -132,7 +132,7 @@ func groupBelow(held []*segment.Segment, end int64, c *partition.Config,
 		}
 		groups[len(groups)-1] = append(groups[len(groups)-1], g)
 		sizeBytes += g.SizeBytes.Load()
-		indexBytes += g.IndexBytes()
+		indexBytes += g.Index.SizeBytes()
 		abortedCount += int64(len(aborted))
 	}
 	return groups, nil

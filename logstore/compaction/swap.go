@@ -78,8 +78,8 @@ func swap(l *partition.Log, group []*segment.Segment, g *segment.Segment) (commi
 	if err != nil {
 		return true, fail(l, "giving the new files their names", err)
 	}
-	g.DropWritable() // lookups map the files from here on
-	g.AbortedWritten()
+	g.Index.DropWritable() // lookups map the files from here on
+	g.Txns.AllowEviction()
 	return true, nil
 }
 

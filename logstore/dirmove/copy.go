@@ -131,7 +131,7 @@ func (v *move) completeCopy(x partition.Exclusive) error {
 		return err
 	}
 	active := list.Active()
-	aborted, err := active.AbortedTxns()
+	aborted, err := active.Txns.Entries()
 	if err == nil && len(aborted) > 0 {
 		name := layout.SegmentFile(v.future, active.BaseOffset, layout.TxnCopySuffix)
 		err = write(name, index.EncodeAbortedCopy(aborted))

@@ -208,10 +208,10 @@ func openForReaders(old *segment.List) error {
 		}
 		_, err := g.Open()
 		if err == nil {
-			err = g.LoadIndex()
+			err = g.Index.Load()
 		}
 		if err == nil {
-			_, err = g.AbortedTxns()
+			_, err = g.Txns.Entries()
 		}
 		g.Release()
 		if err != nil {

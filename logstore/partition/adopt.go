@@ -26,6 +26,7 @@ type State struct {
 	Dir      *LogDir
 	Found    *recovery.Result
 	Segments []*segment.Segment // not empty
+	Writer   segment.Writer     // of the last segment
 	// ExactCopy says that the files have the same bytes as those of the log that adopts them. It
 	// then keeps its own producers and epochs, of which it knows more than the files say.
 	ExactCopy bool
@@ -33,8 +34,8 @@ type State struct {
 	seals []Seal
 }
 
-// Load makes the segments for what a recovery has found in dir. The log is unchanged until Adopt.
-func (l *Log) Load(dir *LogDir, found *recovery.Result, mode recovery.Mode) (*State, error) {
+// NewState makes the segments for what a recovery has found in dir. The log is unchanged until Adopt.
+func NewState(l *Log, dir *LogDir, found *recovery.Result, mode recovery.Mode) (*State, error) {
 	s := &State{Dir: dir, Found: found}
 	segments := map[*recovery.Segment]*segment.Segment{}
 	for _, f := range found.Segments {
@@ -48,8 +49,9 @@ func (l *Log) Load(dir *LogDir, found *recovery.Result, mode recovery.Mode) (*St
 		}
 		s.seals = append(s.seals, seal)
 	}
+	s.Writer = segment.NewWriter(segments[found.Active()], found.Active().SinceIndexBytes)
 	if rest := found.Unwritten; rest != nil {
-		if err := segments[found.Active()].RestoreBuffer(dir.Commits.Tails, TailOwner{Log: l}, rest); err != nil {
+		if err := s.Writer.RestoreBuffer(dir.Commits.Tails, TailOwner{Log: l}, rest); err != nil {
 			return nil, err
 		}
 		l.Env.Logger.Debug("records are served from memory", "dir", found.Dir, "reason", rest)
@@ -99,7 +101,7 @@ func (x Exclusive) Adopt(s *State) error {
 		s.Discard()
 		return errors.Join(ErrClosed, fenced)
 	}
-	old := l.install(s)
+	old := s.install(l)
 	spare := l.spare
 	l.spare, l.spareWanted = nil, false
 	if l.Err() != nil {
@@ -118,14 +120,14 @@ func (x Exclusive) Adopt(s *State) error {
 	return nil
 }
 
-// install returns the segments that the log had.
+// install puts the state into a log, and returns the segments that this had.
 //
 // +checklocks:l.mu
-func (l *Log) install(s *State) (old []*segment.Segment) {
+func (s *State) install(l *Log) (old []*segment.Segment) {
 	found := s.Found
 	l.place.Store(&place{s.Dir, found.Dir})
 	l.remote.Store(remote.NewList(found.Remote, found.RemoteLost))
-	l.seals = s.seals
+	l.writer, l.seals = s.Writer, s.seals
 	l.txnMissing = slices.ContainsFunc(s.Segments, lacksAborted)
 	old = l.segments.reset(s.Segments)
 	l.start.Store(found.LogStart)
@@ -186,7 +188,7 @@ func (x Exclusive) closeFiles() error {
 	defer cancel()
 	for _, g := range l.Segments().All {
 		g.Buffer().Stop() // a late write would bring back what the recovery cuts
-		for !g.CloseFailed(&l.mu) && l.Dir().Commits.Network {
+		for !l.Env.Segments.Cache.CloseFailed(g, &l.mu) && l.Dir().Commits.Network {
 			if !clock.Sleep(ctx, closePause) {
 				return fmt.Errorf("a call on %s has not returned yet; check the volume",
 					g.Path(layout.LogSuffix))

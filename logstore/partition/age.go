@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/codec/batch"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
 	"kaas/logstore/segment"
@@ -15,9 +14,6 @@ import (
 // (Segment.NewestMs). No index says whether a file has one, so that is assumed until its headers are
 // read. They are read only where it matters: the timestamps say that the segment is old, and its
 // last append does not.
-
-// IsUntimed reports whether a batch has records and no timestamp.
-func IsUntimed(v batch.View) bool { return v.MaxTimestamp() < 0 && v.RecordCount() > 0 }
 
 // ResolveAges reads the headers of the segments that a retention time would otherwise keep for
 // that assumption alone. Call it before retention.Rules decide, and outside an edit.
@@ -36,7 +32,7 @@ func (r Reader) ResolveAges(nowMs, retentionMs int64) error {
 // Times returns the time of a segment's first batch, and its newest time as exactly as a comparison
 // with compareMs needs it. The caller holds a reference.
 func (r Reader) Times(g *segment.Segment, compareMs int64) (firstMs, newestMs int64, err error) {
-	if err := g.LoadIndex(); err != nil { // before the append lock is taken
+	if err := g.Index.Load(); err != nil { // before the append lock is taken
 		return 0, 0, err
 	}
 	if _, err := r.olderThan(g, compareMs); err != nil {
@@ -101,7 +97,7 @@ func hasUntimedBatch(g *segment.Segment, size int64) (untimed bool, err error) {
 			return true, nil
 		case err != nil:
 			return false, fmt.Errorf("%s at %d: %w", g.Path(layout.LogSuffix), at, err)
-		case v == nil || IsUntimed(v):
+		case v == nil || segment.IsUntimed(v):
 			return v != nil, nil
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/contain"
 	"kaas/logstore/commit"
-	"kaas/logstore/index"
 	"kaas/logstore/producer"
 	"kaas/logstore/segment"
 )
@@ -229,7 +228,7 @@ func (a *appendOp) openActive() error {
 	if _, err := g.Open(); err != nil {
 		return err
 	}
-	_, err := g.MemIndex()
+	_, err := g.Index.LoadWritable()
 	return err
 }
 
@@ -343,7 +342,7 @@ func (a *appendOp) buffer(g *segment.Segment) bool {
 		return false
 	}
 	size := g.SizeBytes.Load()
-	b := g.OpenBuffer(pipeline.Tails, TailOwner{l}, size)
+	b := l.writer.OpenBuffer(pipeline.Tails, TailOwner{l}, size)
 	return b != nil && b.Append(a.Records, size, l.end.CommittedIn(g))
 }
 
@@ -359,12 +358,12 @@ func (a *appendOp) write(g *segment.Segment) error {
 		return err
 	}
 	size := g.SizeBytes.Load()
-	err = g.Append(f, a.Records, size)
+	err = a.log.writer.Write(f, a.Records, size)
 	if err == nil && a.Controls {
 		err = a.writeAborted(g)
 	}
 	if err != nil {
-		return a.log.end.WriteFailed(g.TakeBack(f, size, err))
+		return a.log.end.WriteFailed(a.log.writer.TakeBack(f, size, err))
 	}
 	return nil
 }
@@ -375,29 +374,15 @@ func (a *appendOp) write(g *segment.Segment) error {
 func (a *appendOp) apply(g *segment.Segment) {
 	l := a.log
 	at := g.SizeBytes.Load()
-	entries := g.Writable() // a.segment has loaded it
 	nextMarker := 0
 	offset := int64(0)
 	for rest := a.Records; len(rest) > 0; {
 		v, after, _ := batch.Next(rest) // validated
 		rest = after
-		if g.FirstTimestampMs == segment.UnknownTimestamp && at == 0 {
-			g.FirstTimestampMs = v.MaxTimestamp()
-		}
-		if ts := v.MaxTimestamp(); ts > g.MaxTimestampMs {
-			g.MaxTimestampMs, g.MaxTimestampAt = ts, v.LastOffset()
-		}
-		if IsUntimed(v) {
-			g.Age.AllTimed, g.Age.SomeUntimed = false, true
-		}
-		if g.BytesSinceIndex > int64(a.config.IndexIntervalBytes) &&
-			l.Env.Memory.indexEntryDue(&l.memory, a.config, at, g.BytesSinceIndex) {
-			relative := int32(v.LastOffset() - g.BaseOffset)
-			entries.Offsets.Append(index.OffsetEntry{RelativeOffset: relative, Position: int32(at)})
-			index.AppendTime(entries, g.MaxTimestampMs, g.MaxTimestampAt, g.BaseOffset)
-			g.BytesSinceIndex = 0
-		}
-		g.BytesSinceIndex += int64(len(v))
+		sinceIndex := l.writer.BytesSinceIndex()
+		entryDue := sinceIndex > int64(a.config.IndexIntervalBytes) &&
+			l.Env.Memory.indexEntryDue(&l.memory, a.config, at, sinceIndex)
+		l.writer.AddBatch(v, at, entryDue)
 		if v.HasProducerID() {
 			var m producer.Marker
 			if v.IsControl() {
@@ -407,19 +392,16 @@ func (a *appendOp) apply(g *segment.Segment) {
 			position := producer.Position{Offset: v.BaseOffset(), Base: g.BaseOffset, At: at}
 			l.producers.Apply(v, m, position, l.Env.UpMs())
 		}
-		g.AddRecent(v.BaseOffset(), at)
 		at += int64(len(v))
 		offset = v.LastOffset() + 1
 	}
 	if l.epochNoted != a.LeaderEpoch+1 {
 		l.noteEpoch(a.LeaderEpoch)
 	}
-	g.Unsynced, g.Age.AppendedMs = true, a.nowMs
 	l.segments.appended(len(a.Records))
-	g.EndOffset.Store(offset)
-	g.SizeBytes.Store(at)
+	l.writer.Publish(offset, at, a.nowMs)
 	l.end.Appended(segment.Position{Offset: offset, Base: g.BaseOffset, At: at})
-	if at >= g.AheadAt {
-		g.AskAhead(at, l.Env.UpMs())
+	if l.writer.PreallocationDue(at) {
+		l.writer.Preallocate(at, l.Env.UpMs())
 	}
 }

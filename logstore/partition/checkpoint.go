@@ -10,9 +10,22 @@ import (
 	"kaas/logstore/segment"
 )
 
+// A checkpoint writes the files that let a recovery begin late: the indexes, the producer
+// snapshots, the leader epochs and the log start. It then moves the log's recovery point.
+//
+// A recovery trusts these files, so each is written only after what it describes is durable:
+//
+//   - A snapshot says that the records before it were committed, and that the transaction index
+//     has their aborted transactions. No recovery looks at those records again.
+//   - The recovery point says that the segments, indexes and epochs below it are durable, with
+//     their names.
+//
+// The janitor calls WriteSeals after each roll, and AdvanceRecoveryPoint at each checkpoint interval.
+// A stop and a handover call FinalCheckpoint. docs/dev/formats/operations.md says what a crash in
+// between leaves.
+
 // Checkpoint is the right to write a log's indexes, producer snapshots and leader epochs. Its
 // methods hand out consistent copies of what the log has in memory, and note what was written.
-// Package checkpointer writes the files, in the order that a recovery depends on.
 type Checkpoint struct{ log *Log }
 
 // Log is the log whose files are being written.
@@ -116,11 +129,10 @@ func (c Checkpoint) SyncSealed(g *segment.Segment) error {
 // Encode returns the file of a snapshot. Snapshots must be encoded in the order of their offsets.
 func (c Checkpoint) Encode(s *producer.Snapshot) []byte { return s.Encode(&c.log.mu) }
 
-// ActiveIndex is what the index files of the active segment lack.
+// ActiveIndex is what a checkpoint writes of the active segment.
 type ActiveIndex struct {
-	Segment                *segment.Segment
-	Entries                *index.Writable // nil: they were never loaded
-	FromOffsets, FromTimes int             // the files have so many entries
+	Segment *segment.Segment
+	Entries *index.Writable // nil: they were never loaded
 	// Point is the offset below which a recovery may trust the log's files once they have all.
 	Point int64
 }
@@ -134,16 +146,8 @@ func (c Checkpoint) ActiveIndex() (active ActiveIndex, ok bool) {
 		return ActiveIndex{}, false
 	}
 	g := l.segments.active.Load()
-	if g.Rewrite() {
-		g.WrittenOffsets, g.WrittenTimes = 0, 0
-	}
-	active = ActiveIndex{
-		Segment:     g,
-		Entries:     g.Writable(), // after Rewrite, since a rebuilt index is there before it says so
-		FromOffsets: g.WrittenOffsets,
-		FromTimes:   g.WrittenTimes,
-		Point:       l.Synced(),
-	}
+	g.Index.RestartIfRebuilt()
+	active = ActiveIndex{Segment: g, Entries: g.Index.Writable(), Point: l.Synced()}
 	if len(l.seals) > 0 { // neither the files nor the size of an unwritten segment can be trusted
 		unwritten := l.seals[0].Segment.BaseOffset
 		active.Point = min(active.Point, max(unwritten, l.Progress.RecoveryPoint.Load()))
@@ -151,16 +155,9 @@ func (c Checkpoint) ActiveIndex() (active ActiveIndex, ok bool) {
 	return active, g.Acquire()
 }
 
-// IndexWritten notes how many entries the index files of the active segment have.
-func (c Checkpoint) IndexWritten(g *segment.Segment, offsets, times int) {
-	c.log.mu.Lock()
-	defer c.log.mu.Unlock()
-	g.WrittenOffsets, g.WrittenTimes = offsets, times
-}
-
 // NoteNames follows a write of the index files of g, which may have created them.
 func (c Checkpoint) NoteNames(g *segment.Segment) {
-	if g.MadeNames() {
+	if g.Index.MadeNames() {
 		c.log.namesUnsynced = true
 	}
 }
@@ -220,30 +217,30 @@ func (c Checkpoint) WriteMissingAborted() error {
 	return nil
 }
 
-func lacksAborted(g *segment.Segment) bool { return g.TxnMissing > 0 }
+func lacksAborted(g *segment.Segment) bool { return g.Txns.Missing > 0 }
 
 func (c Checkpoint) writeMissingAbortedOf(g *segment.Segment) error {
 	l := c.log
 	l.mu.Lock()
-	missing := g.TxnMissing
+	missing := g.Txns.Missing
 	if l.Err() != nil || missing == 0 {
 		l.mu.Unlock()
 		return nil
 	}
-	all, err := g.AbortedTxns()
+	all, err := g.Txns.Entries()
 	if err == nil {
-		err = g.WriteAborted(all, missing)
+		err = g.Txns.Write(all, missing)
 	}
 	l.mu.Unlock()
 	if err == nil {
-		err = g.SyncTxnFile()
+		err = g.Txns.SyncFile()
 	}
 	if err == nil {
 		err = l.Env.FS.SyncDir(l.Path())
 	}
 	if err != nil {
 		l.mu.Lock()
-		g.TxnMissing += missing // those that were appended meanwhile stand behind them
+		g.Txns.Missing += missing // those that were appended meanwhile stand behind them
 		l.mu.Unlock()
 	}
 	return err
@@ -269,9 +266,7 @@ func (c Checkpoint) Final() (Final, error) {
 	if l.producers.Changed {
 		final.Snapshot = l.producers.Encode()
 	}
-	if m := g.Writable(); m != nil && g.MaxTimestampMs > segment.UnknownTimestamp {
-		index.AppendTime(m, g.MaxTimestampMs, g.MaxTimestampAt, g.BaseOffset)
-	}
+	l.writer.CompleteTimeIndex()
 	return final, nil
 }
 

@@ -33,7 +33,7 @@ func FinalCheckpoint(l *Log) (line []int64, err error) {
 	g := final.Active
 	producers, lastEpoch := c.Summary()
 	line = []int64{final.End, g.BaseOffset, g.SizeBytes.Load(), int64(min(producers, 1))}
-	line = append(line, g.Sums().Numbers()...)
+	line = append(line, g.Index.Sums().Numbers()...)
 	return append(line, int64(lastEpoch)), nil
 }
 
@@ -46,8 +46,8 @@ func writeFinal(c Checkpoint, final Final) error {
 		return ErrNotInFiles
 	}
 	if final.Snapshot != nil {
-		if g.HasTxnIndex {
-			if err := g.WriteAbortedCopy(); err != nil {
+		if g.Txns.HasFile {
+			if err := g.Txns.WriteCopy(); err != nil {
 				return err
 			}
 		}
@@ -63,13 +63,7 @@ func writeFinal(c Checkpoint, final Final) error {
 		}
 	}
 	// Final may have added an entry to the time index of a log that needed no checkpoint.
-	rest := ActiveIndex{
-		Segment:     g,
-		Entries:     g.Writable(),
-		FromOffsets: g.WrittenOffsets,
-		FromTimes:   g.WrittenTimes,
-	}
-	if err := writeActiveIndex(c, rest); err != nil {
+	if err := writeActiveIndex(c, g, g.Index.Writable()); err != nil {
 		return err
 	}
 	return errors.Join(g.SyncEnd(true), c.SyncNames())

@@ -1,12 +1,16 @@
 package partition
 
 import (
+	"errors"
+	"io/fs"
 	"path/filepath"
 
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/remotelog"
+	"kaas/logstore/segment"
 )
 
 // AdvanceRecoveryPoint moves the recovery point up to what is synced, and reports whether it has written
@@ -39,7 +43,7 @@ func writeIndexesAndEpochs(c Checkpoint) (point int64, written bool, err error) 
 		return 0, false, nil
 	}
 	defer active.Segment.Release()
-	if err := writeActiveIndex(c, active); err != nil {
+	if err := writeActiveIndex(c, active.Segment, active.Entries); err != nil {
 		return 0, false, err
 	}
 	if err := writeEpochs(c); err != nil {
@@ -51,20 +55,9 @@ func writeIndexesAndEpochs(c Checkpoint) (point int64, written bool, err error) 
 	return active.Point, true, nil
 }
 
-func writeActiveIndex(c Checkpoint, active ActiveIndex) error {
-	if active.Entries == nil {
-		return nil
-	}
-	offsets, times := int(active.Entries.Offsets.Len()), int(active.Entries.Times.Len())
-	if offsets <= active.FromOffsets && times <= active.FromTimes {
-		return nil
-	}
-	err := active.Segment.WriteIndexes(active.Entries, active.FromOffsets, active.FromTimes)
-	c.NoteNames(active.Segment)
-	if err == nil {
-		c.IndexWritten(active.Segment, offsets, times)
-	}
-	return err
+func writeActiveIndex(c Checkpoint, g *segment.Segment, entries *index.Writable) error {
+	defer c.NoteNames(g)
+	return g.Index.WriteNew(entries)
 }
 
 func writeEpochs(c Checkpoint) error {
@@ -109,4 +102,40 @@ func WriteInnerSnapshot(l *Log) error {
 	}
 	c.InnerSnapshotWritten(s)
 	return c.RemoveReplacedSnapshots()
+}
+
+// RecordStart durably keeps a log start in the partition's own directory, unless the segments imply
+// it. That file goes where the partition goes, and the one of the log directory may be lost.
+func RecordStart(l *Log, start int64) error {
+	edit := l.BeginEditAnyway()
+	defer edit.End()
+	if start <= l.Progress.RecordedStart.Load() || StartIsImplied(edit, start) {
+		return nil
+	}
+	if err := WriteStart(l, l.Path(), start); err != nil {
+		return err
+	}
+	l.Progress.RecordedStart.Store(start)
+	return nil
+}
+
+// StartIsImplied reports whether the first segment, local or remote, gives a log start.
+func StartIsImplied(edit Edit, start int64) bool {
+	l := edit.Log()
+	all := l.Segments().All
+	if len(all) == 0 || all[0].BaseOffset < start {
+		return false
+	}
+	remote, err := remotelog.ReadSummary(l.Env.FS, l.Path())
+	if errors.Is(err, fs.ErrNotExist) {
+		return all[0].BaseOffset == start
+	}
+	return err == nil && remote.LogStart >= start
+}
+
+// WriteStart writes the file with a start of l into dir.
+func WriteStart(l *Log, dir string, start int64) error {
+	var offsets checkpoint.Offsets
+	offsets.Add(l.Topic, l.ID, start)
+	return offsets.Write(l.Env.FS, dir, layout.LogStartName)
 }

@@ -42,16 +42,16 @@ func writeSeal(c Checkpoint, seal Seal) error {
 	if err := c.SyncSealed(g); err != nil {
 		return err
 	}
-	if err := g.WriteAbortedCopy(); err != nil {
+	if err := g.Txns.WriteCopy(); err != nil {
 		return err
 	}
 	if err := writeSnapshot(c, seal, g); err != nil {
 		return err
 	}
-	if err := g.WriteSealed(); err != nil {
+	if err := g.Index.WriteSealed(); err != nil {
 		return err
 	}
-	g.AbortedWritten()
+	g.Txns.AllowEviction()
 	return nil
 }
 
@@ -63,7 +63,7 @@ func writeSnapshot(c Checkpoint, seal Seal, held *segment.Segment) error {
 	}
 	if l.Env.Fence != nil { // a takeover trusts all that is below the snapshot
 		if held != nil {
-			if err := held.WriteSealed(); err != nil {
+			if err := held.Index.WriteSealed(); err != nil {
 				return err
 			}
 		}
@@ -95,17 +95,19 @@ func WriteStateBefore(l *Log, end int64) error {
 	return writeEpochs(c)
 }
 
+func hasStaleIndex(g *segment.Segment) bool { return g.Index.StaleFiles() }
+
 // RewriteIndexes writes the files of the indexes that readers have rebuilt in memory.
 func RewriteIndexes(l *Log) error {
-	if !slices.ContainsFunc(l.Segments().All, (*segment.Segment).StaleIndexFiles) {
+	if !slices.ContainsFunc(l.Segments().All, hasStaleIndex) {
 		return nil
 	}
 	x := l.BeginExclusive() // no other segment gets the file names meanwhile
 	defer x.End()
 	var errs []error
 	for _, g := range l.Segments().All {
-		if l.Err() == nil && g.StaleIndexFiles() && g.Acquire() {
-			errs = append(errs, g.RewriteIndexFiles())
+		if l.Err() == nil && hasStaleIndex(g) && g.Acquire() {
+			errs = append(errs, g.Index.RewriteFiles())
 			g.Release()
 		}
 	}

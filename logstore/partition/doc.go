@@ -1,5 +1,6 @@
 // Package partition owns the log of one partition on a volume: its locks, its segments, its
-// producers and leader epochs, and whether it is online. It appends, commits and reads.
+// producers and leader epochs, and whether it is online. It appends, commits and reads. It also validates
+// records before an append, and has the store's background work: the [Janitor] and the [Retrier].
 //
 // Retention, compaction, tiering, mirroring and recovery are packages of their own. They read a
 // Log at any time, and take none of its locks themselves. To change its segments or its files, they
@@ -17,12 +18,13 @@
 // # Invariants
 //
 //  1. An open log has at least one segment. The last one is active, and the others are sealed.
+//     Only the log's segment.Writer appends to it, under the append lock.
 //  2. A published segment list never changes. It holds one reference to each of its segments, and
 //     a reader takes another one. If that fails, the reader loads the list again.
 //  3. Outside an Edit the list only grows at its end, by a roll, or is emptied by Close.
 //  4. After a failed sync the log is offline until a recovery has read its directory again.
 //
-// Package logend has the invariants of the watermarks, and docs/dev/architecture.md the lock order.
+// Package commit has the invariants of the watermarks, and docs/dev/architecture.md the lock order.
 // checklocks verifies that annotated fields are used under their lock. It counts the fields of a
 // struct by lines, so declare one field per line.
 package partition

@@ -145,7 +145,7 @@ func (e Edit) deleteFiles(dropped []*segment.Segment) error {
 // file.delete.delay.ms.
 func (e Edit) ReleaseLater(dropped []*segment.Segment) {
 	env := e.log.Env
-	env.Janitor.Doom(clock.AddMillis(env.UpMs(), e.log.Config().FileDeleteDelayMs), dropped)
+	env.Janitor.DeleteLater(clock.AddMillis(env.UpMs(), e.log.Config().FileDeleteDelayMs), dropped)
 }
 
 // Locked is an Edit that also keeps appends out. It is for a decision that the next append could
@@ -190,7 +190,7 @@ func (k Locked) AdmitsRoll() bool { return k.edit.log.Env.Memory.admitRoll(k.edi
 // +checklocksignore: k stands for the append lock.
 func (k Locked) Roll(nowMs int64) error {
 	l := k.edit.log
-	if _, err := l.roll(l.LogEndOffset(), l.segments.active.Load(), nowMs); err != nil {
+	if _, err := l.roll(l.LogEndOffset(), segment.Keep, nowMs); err != nil {
 		return err
 	}
 	l.Env.Committer.Enqueue(&l.commits.Task) // makes the new file durable
@@ -207,7 +207,7 @@ func (k Locked) Roll(nowMs int64) error {
 // +checklocksignore: k stands for the append lock.
 func (k Locked) DiscardActive(nowMs int64) error {
 	l := k.edit.log
-	g, err := l.roll(l.LogEndOffset(), nil, nowMs)
+	g, err := l.roll(l.LogEndOffset(), segment.Discard, nowMs)
 	if err != nil {
 		return err
 	}

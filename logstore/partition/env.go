@@ -24,7 +24,7 @@ type Env struct {
 	Memory    *Memory
 	Committer *commit.Committer
 	Janitor   *Janitor[*Log]
-	Healer    *Retrier[*Log] // tries to recover an offline log, with a backoff
+	Retrier   *Retrier[*Log] // tries to recover an offline log, with a backoff
 
 	Validations *ValidationCounters
 
@@ -46,7 +46,7 @@ type Env struct {
 // LimitOpenFiles is called before a segment may be opened, by a caller that can wait. It closes
 // idle segments if the janitor does not keep up with that.
 func (e *Env) LimitOpenFiles() {
-	if e.Segments.Late() {
+	if e.Segments.Cache.Late() {
 		e.CloseIdleFiles()
 	}
 }

@@ -95,7 +95,7 @@ func (l *Log) Fail(cause error) {
 	l.Logger().Error("partition offline", "error", cause)
 	l.Env.Failed(l, err)
 	commit.CompleteWaiters(waiters, err)
-	l.Env.Healer.Add(l)
+	l.Env.Retrier.Add(l)
 }
 
 // writeFailed frees space, or takes the log offline if its file is in doubt.
@@ -147,7 +147,7 @@ func (l *Log) Close() {
 	l.failure.Store(&err)
 	waiters := l.end.TakeWaiters()
 	old := l.segments.reset(nil)
-	l.seals = nil
+	l.writer, l.seals = segment.Writer{}, nil
 	l.producers.Leave()
 	spare := l.spare
 	l.spare = nil
@@ -159,7 +159,7 @@ func (l *Log) Close() {
 
 func closeSegments(env *Env, all []*segment.Segment) {
 	for _, g := range all {
-		if err := g.FreeAhead(); err != nil { // it costs space until the next recovery or roll
+		if err := g.Preallocated.Free(); err != nil { // it costs space until the next recovery or roll
 			env.Logger.Debug("cannot free preallocated space",
 				"file", g.Path(layout.LogSuffix), "error", err)
 		}

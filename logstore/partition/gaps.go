@@ -70,7 +70,7 @@ func (a *appendOp) openGap() (*segment.Segment, error) {
 		}
 		filler.apply(old) // +checklocksignore
 	}
-	g, err := l.roll(l.resumeAt, old, a.nowMs)
+	g, err := l.roll(l.resumeAt, segment.Keep, a.nowMs)
 	l.Env.Committer.Enqueue(&l.commits.Task) // also if the append fails from here on
 	return g, err
 }

@@ -16,9 +16,9 @@ func (f Files) CloseIdle(force bool) {
 	}
 	edit := Edit{l}
 	defer edit.End()
-	for at, more := 0, true; more && !(force && l.Env.Segments.Enough()); at += idleCheckSegments {
+	for at, more := 0, true; more && !(force && l.Env.Segments.Cache.Enough()); at += idleCheckSegments {
 		more = edit.closeIdleFrom(at, force)
-		l.Env.Segments.CloseReleased()
+		l.Env.Segments.Cache.CloseObsolete()
 	}
 }
 
@@ -34,7 +34,7 @@ func (e Edit) closeIdleFrom(at int, force bool) (more bool) {
 	if at >= to {
 		return false
 	}
-	if all[to-1].NeedsSync() { // with flush.messages above 1, nothing else may ever sync it
+	if all[to-1].Unsynced { // with flush.messages above 1, nothing else may ever sync it
 		l.Env.Committer.Enqueue(&l.commits.Task)
 	}
 	l.segments.closeIdle(at, to, force)

@@ -10,8 +10,12 @@ import (
 	"kaas/logstore/segment"
 )
 
+// A broker that takes a partition over trusts its files up to the newest snapshot, and reads and
+// copies the records behind it. To keep those few, a log with a fence also gets snapshots inside
+// its active segment. Each snapshot of such a log gets its name only when the records, indexes and
+// epochs below it are durable in the partition's own directory.
+
 // innerSnapshots is what a log with a fence knows of the producer snapshots inside its segments.
-// They shorten a takeover; package checkpointer explains how.
 type innerSnapshots struct {
 	last     segment.Mark // the log end at the newest one; written by a Checkpoint
 	replaced []int64      // those to remove once a newer one is written; guarded by the append lock
@@ -50,7 +54,7 @@ func (c Checkpoint) TakeInnerSnapshot() (*InnerSnapshot, error) {
 		l.snapshots.last.Store(end)
 		return nil, nil
 	}
-	aborted, err := g.AbortedTxns()
+	aborted, err := g.Txns.Entries()
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"kaas/logstore/commit"
+	"kaas/logstore/segment"
 )
 
 // Internals lets tests hold a log's locks, as a blocked write would, and take single steps.
@@ -20,7 +21,7 @@ func ForTests(l *Log) Internals {
 	return Internals{Append: &l.mu, Volume: &l.volumeMu, End: &l.end, Roll: func(nowMs int64) error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		_, err := l.roll(l.LogEndOffset(), l.segments.active.Load(), nowMs)
+		_, err := l.roll(l.LogEndOffset(), segment.Keep, nowMs)
 		return err
 	}}
 }

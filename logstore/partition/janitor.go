@@ -11,22 +11,22 @@ import (
 	"kaas/logstore/segment"
 )
 
-// idleSegmentPause is the time until that is done again if no more files are opened.
+// idleSegmentPause is the time between two sweeps for idle segments while no more files are opened.
 const idleSegmentPause = time.Second
 
-// Chores are the works, done on the janitor's goroutine with no lock held. LetGo has a goroutine of its own, because
-// files go on being opened while another chore takes long or waits for a frozen volume.
-type Chores[P comparable] struct {
-	WriteOut  func(P)          // after Sealed
-	MakeSpare func(P)          // after Spare
-	Remove    func(dir string) // after Remove
-	DiskFull  func()           // after Full
-	LetGo     func()           // too many files are open
-	ManyOpen  func() bool      // whether LetGo has left too many sealed segments open
-	Reindexed func()           // an index was rebuilt in memory
-	Retention func()
-	// Checkpoint has a goroutine of its own too, so it may spread its work over a long time.
+// JanitorTasks are what a Janitor calls, with no lock held. CloseIdle has a goroutine of its own,
+// because files go on being opened while another task takes long or waits for a frozen volume.
+// So has Checkpoint, which may spread its work over a long time.
+type JanitorTasks[P comparable] struct {
+	WriteOut   func(P)          // after Sealed
+	MakeSpare  func(P)          // after Spare
+	Remove     func(dir string) // after Remove
+	DiskFull   func()           // after Full
+	CloseIdle  func()           // too many files are open
+	ManyOpen   func() bool      // whether CloseIdle has left too many sealed segments open
+	Reindexed  func()           // an index was rebuilt in memory
 	Checkpoint func()
+	Retention  func()
 	// Each calls WriteOut for several logs, possibly in parallel.
 	Each func(all []P, work func(P))
 
@@ -36,9 +36,11 @@ type Chores[P comparable] struct {
 	UpMs             func() int64
 }
 
-// Janitor does the chores. Make one with New.
+// Janitor runs the background tasks of a store, for which no request waits. It writes the files of
+// sealed segments, makes spares, removes obsolete segments and directories, and starts retention and
+// checkpoints in their time. Its methods may be called under an append lock.
 type Janitor[P comparable] struct {
-	chores   Chores[P]
+	tasks    JanitorTasks[P]
 	segments *segment.Env
 	wake     chan struct{}
 	stop     chan struct{}
@@ -53,15 +55,12 @@ type Janitor[P comparable] struct {
 	toRemove []string
 
 	full atomic.Bool // an append met a full disk
-
-	// Doomed are segments that were taken out of their list, see Doom.
-	Doomed segment.Doomed
 }
 
 // NewJanitor makes the janitor of a store whose segments are in env.
-func NewJanitor[P comparable](env *segment.Env, chores Chores[P]) *Janitor[P] {
+func NewJanitor[P comparable](env *segment.Env, tasks JanitorTasks[P]) *Janitor[P] {
 	return &Janitor[P]{
-		chores: chores, segments: env, toSeal: map[P]bool{},
+		tasks: tasks, segments: env, toSeal: map[P]bool{},
 		wake: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
 }
@@ -74,20 +73,20 @@ func (j *Janitor[P]) Start() {
 }
 
 func (j *Janitor[P]) checkpoints() {
-	due := time.NewTicker(clock.FromMillis(j.chores.CheckpointMs))
+	due := time.NewTicker(clock.FromMillis(j.tasks.CheckpointMs))
 	defer due.Stop()
 	for {
 		select {
 		case <-j.stop:
 			return
 		case <-due.C:
-			j.chores.Checkpoint()
+			j.tasks.Checkpoint()
 			j.Signal()
 		}
 	}
 }
 
-// closeFiles calls LetGo when it is asked to, and again after a pause for as long as that closes files: segments that were still
+// closeFiles calls CloseIdle when it is asked to, and again after a pause for as long as that closes files: segments that were still
 // being written or synced would otherwise stay open once nobody opens more.
 //
 // A sweep that closes nothing does not prove that nothing is left to close. It skips a partition
@@ -100,15 +99,15 @@ func (j *Janitor[P]) closeFiles() {
 		select {
 		case <-j.stop:
 			return
-		case <-j.segments.Crowded():
+		case <-j.segments.Cache.Crowded():
 			asked = true
 		case <-again:
 		}
-		before := j.segments.OpenFiles()
-		j.chores.LetGo()
+		before := j.segments.Cache.OpenFiles()
+		j.tasks.CloseIdle()
 		again = nil
-		closedSome := j.segments.OpenFiles() < before
-		if asked || closedSome || j.chores.ManyOpen() {
+		closedSome := j.segments.Cache.OpenFiles() < before
+		if asked || closedSome || j.tasks.ManyOpen() {
 			again = time.After(idleSegmentPause)
 		}
 	}
@@ -120,7 +119,7 @@ func (j *Janitor[P]) Stop() {
 	j.running.Wait()
 }
 
-// Signal has what waits be looked at.
+// Signal wakes the janitor.
 func (j *Janitor[P]) Signal() {
 	select {
 	case j.wake <- struct{}{}:
@@ -128,9 +127,10 @@ func (j *Janitor[P]) Signal() {
 	}
 }
 
-// Doom takes over the list's references of segments that were taken out of it, and drops them at dueMs.
-func (j *Janitor[P]) Doom(dueMs int64, segments []*segment.Segment) {
-	j.Doomed.Add(dueMs, segments)
+// DeleteLater takes over the references to segments that have left their list, and has their files
+// removed at dueMs.
+func (j *Janitor[P]) DeleteLater(dueMs int64, segments []*segment.Segment) {
+	j.segments.Deletions.Add(dueMs, segments)
 	j.Signal()
 }
 
@@ -165,7 +165,7 @@ func (j *Janitor[P]) Remove(dir string) {
 }
 
 func (j *Janitor[P]) run() {
-	c := &j.chores
+	c := &j.tasks
 	retention := time.NewTimer(clock.FromMillis(c.FirstRetentionMs))
 	defer retention.Stop()
 	expiry := time.NewTimer(time.Hour)
@@ -176,7 +176,7 @@ func (j *Janitor[P]) run() {
 			j.work()
 			return
 		case <-j.wake:
-		case <-j.segments.Wake():
+		case <-j.segments.Cache.Obsolete():
 		case <-expiry.C:
 		case <-j.segments.Rebuilt():
 			c.Reindexed()
@@ -192,7 +192,7 @@ func (j *Janitor[P]) run() {
 
 // work does what does not wait for a time, and says when it has to be called again at the latest (0: not).
 func (j *Janitor[P]) work() (nextMs int64) {
-	c := &j.chores
+	c := &j.tasks
 	j.mu.Lock()
 	seal, remove, spares := j.toSeal, j.toRemove, j.toSpare
 	j.toSeal, j.toRemove, j.toSpare = map[P]bool{}, nil, nil
@@ -204,8 +204,8 @@ func (j *Janitor[P]) work() (nextMs int64) {
 		c.MakeSpare(p)
 	}
 	c.Each(slices.Collect(maps.Keys(seal)), c.WriteOut)
-	nextMs = j.Doomed.Release(c.UpMs())
-	j.segments.Bury()
+	nextMs = j.segments.Deletions.ReleaseDue(c.UpMs())
+	j.segments.Cache.RemoveObsolete()
 	for _, dir := range remove { // after their files are closed: an open one can't be removed in steps
 		c.Remove(dir)
 	}

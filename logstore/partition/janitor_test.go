@@ -19,8 +19,8 @@ func inTurn(all []int, work func(int)) {
 	}
 }
 
-// TestChores: each is done when it is asked for, once, or in its time; what was asked for before a stop is done by it.
-func TestChores(t *testing.T) {
+// TestJanitorTasks: each is done when it is asked for, once, or in its time; what was asked for before a stop is done by it.
+func TestJanitorTasks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
@@ -33,12 +33,12 @@ func TestChores(t *testing.T) {
 			did = append(did, fmt.Sprint(upMs(), " ", what))
 		}
 		env := segment.NewEnv(vfs.NewMem(), slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters))
-		j := NewJanitor(env, Chores[int]{
+		j := NewJanitor(env, JanitorTasks[int]{
 			WriteOut:   func(p int) { note(fmt.Sprint("write out ", p)) },
 			MakeSpare:  func(p int) { note(fmt.Sprint("spare ", p)) },
 			Remove:     func(dir string) { note("remove " + dir) },
 			DiskFull:   func() { note("full") },
-			LetGo:      func() { note("let go") },
+			CloseIdle:  func() { note("close idle") },
 			Checkpoint: func() { note("checkpoint") },
 			Retention:  func() { note("retention") },
 			Each:       inTurn,
@@ -55,19 +55,19 @@ func TestChores(t *testing.T) {
 		g := segment.New(env, "/d", 0)
 		g.Acquire() // a reader
 		at(10)
-		j.Doom(250, []*segment.Segment{g})
+		j.DeleteLater(250, []*segment.Segment{g})
 		j.Full()
 		j.Spare(2)
 		j.Remove("a")
 		at(249)
-		if env.Bury(); !g.Acquire() {
-			t.Error("a doomed segment went before its time")
+		if env.Cache.RemoveObsolete(); !g.Acquire() {
+			t.Error("a deleted segment went before its time")
 		}
 		g.Release()
 		at(251)
 		g.Release() // the reader's, the last one
 		if g.Acquire() {
-			t.Error("a doomed segment stays")
+			t.Error("a deleted segment stays")
 		}
 		at(450)
 		j.Remove("b")
@@ -82,13 +82,13 @@ func TestChores(t *testing.T) {
 	})
 }
 
-func TestLongCheckpointDelaysNoOtherChore(t *testing.T) {
+func TestLongCheckpointDelaysNoOtherTask(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		began, written := make(chan struct{}), make(chan int)
 		env := segment.NewEnv(vfs.NewMem(), slog.New(slog.DiscardHandler), time.Now, new(segment.LookupCounters))
 		got := 0
-		j := NewJanitor(env, Chores[int]{
+		j := NewJanitor(env, JanitorTasks[int]{
 			WriteOut: func(p int) { written <- p },
 			Checkpoint: func() {
 				close(began)

@@ -61,8 +61,10 @@ type Log struct {
 	producers *producer.States
 	// +checklocks:mu
 	rollJitterMs int64
-	commits      commit.Member // belongs to the commit pipeline
-	end          commit.End    // guarded by mu
+	// +checklocks:mu
+	writer  segment.Writer // of the active segment
+	commits commit.Member  // belongs to the commit pipeline
+	end     commit.End     // guarded by mu
 	// +checklocks:mu
 	memory memoryTally
 	// +checklocks:mu
@@ -72,7 +74,7 @@ type Log struct {
 	// +checklocks:mu
 	spareCount int64 // makes their names unique
 	// +checklocks:mu
-	txnMissing bool // some segment has TxnMissing
+	txnMissing bool // some transaction index has Missing entries
 	// +checklocks:mu
 	seals []Seal // the sealed segments whose files are not written, oldest first
 	// +checklocks:mu
@@ -103,16 +105,16 @@ type Log struct {
 	Progress Progress
 }
 
-// Progress says how far the background work on a log has come. Each field has the writer that its
-// comment names, besides Exclusive.Adopt.
+// Progress says how far the background work on a log has come. Each field is written by
+// Exclusive.Adopt, and by a Checkpoint or the package that its comment names.
 type Progress struct {
-	// RecoveryPoint is the offset below which a recovery may trust the files. Package checkpointer.
+	// RecoveryPoint is the offset below which a recovery may trust the files.
 	RecoveryPoint atomic.Int64
-	// RecordedStart is the log start in the partition's own directory. Package checkpointer.
+	// RecordedStart is the log start in the partition's own directory.
 	RecordedStart atomic.Int64
-	// DurableStart is a log start that outlives a crash. Package trim.
+	// DurableStart is a log start that outlives a crash. Package retention.
 	DurableStart atomic.Int64
-	// UnrecordedLoss was found by a recovery that had no space to add it to kaas-lost. Package trim.
+	// UnrecordedLoss was found by a recovery that had no space to add it to kaas-lost. Package retention.
 	UnrecordedLoss atomic.Pointer[checkpoint.LostRange]
 	// CleanedTo is the end of the compacted part, or -1. Package compaction.
 	CleanedTo atomic.Int64

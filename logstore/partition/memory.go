@@ -119,7 +119,7 @@ func (m *Memory) countSegments(l *Log) {
 	bytes := int64(len(all)-1) * segment.HeapBytes
 	for _, seal := range l.seals {
 		bytes += sealBytes + seal.Snapshot.EncodedBytes()
-		bytes += int64(seal.Segment.AbortedCount()) * abortedTxnBytes
+		bytes += int64(seal.Segment.Txns.InMemory()) * abortedTxnBytes
 	}
 	if list := l.Remote(); list != nil {
 		segments, aborted := list.Counts()
@@ -127,7 +127,7 @@ func (m *Memory) countSegments(l *Log) {
 	}
 	m.segments.Take(bytes - l.memory.listBytes) // nobody waits for this share, so it may be negative
 	l.memory.listBytes = bytes
-	m.countAborted(&l.memory, all[len(all)-1].AbortedCount())
+	m.countAborted(&l.memory, all[len(all)-1].Txns.InMemory())
 }
 
 func (m *Memory) countAborted(t *memoryTally, count int) {
@@ -140,7 +140,7 @@ func (m *Memory) countAborted(t *memoryTally, count int) {
 // tooManyAborted says that an active segment must roll, so that its aborted transactions can leave
 // the memory.
 func (m *Memory) tooManyAborted(active *segment.Segment) bool {
-	count := int64(active.AbortedCount())
+	count := int64(active.Txns.InMemory())
 	crowded := m.activeAborted.Load() > m.maxActiveAborted
 	return count > m.maxAborted || crowded && count >= leastAbortedToRoll
 }

@@ -179,10 +179,10 @@ func (a *appendOp) writeAborted(g *segment.Segment) error {
 	if len(aborted) == 0 {
 		return nil
 	}
-	if !g.HasTxnIndex {
+	if !g.Txns.HasFile {
 		l.end.FileCreated()
 	}
-	err := g.AppendAborted(aborted)
-	l.Env.Memory.countAborted(&l.memory, g.AbortedCount())
+	err := g.Txns.Append(aborted)
+	l.Env.Memory.countAborted(&l.memory, g.Txns.InMemory())
 	return err
 }

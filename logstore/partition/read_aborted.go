@@ -86,13 +86,13 @@ func (r Reader) abortedIn(list *segment.List, s *segment.Slice, from, to int64,
 	}
 	for i := max(list.Find(from), 0); i < len(list.All); i++ {
 		g := list.All[i]
-		if g.NoneAborted() {
+		if g.Txns.KnownEmpty() {
 			continue
 		}
 		if !g.Acquire() {
 			return into, false, nil
 		}
-		aborted, err := g.AbortedTxns()
+		aborted, err := g.Txns.Entries()
 		g.Release()
 		if err != nil {
 			return into, false, err

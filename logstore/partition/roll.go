@@ -21,7 +21,7 @@ func (a *appendOp) segment() (*segment.Segment, error) {
 		return a.openGap()
 	}
 	g := l.segments.active.Load()
-	if !a.toFile && !isLoaded(g) {
+	if !a.toFile && !l.writer.IsLoaded() {
 		return nil, ErrWouldBlock
 	}
 	due, err := a.rollDue(g)
@@ -35,13 +35,7 @@ func (a *appendOp) segment() (*segment.Segment, error) {
 	case !a.toFile:
 		return nil, ErrWouldBlock
 	}
-	return l.roll(l.LogEndOffset(), g, a.nowMs)
-}
-
-// isLoaded reports whether rollDue and a buffered append need nothing from the files of g.
-func isLoaded(g *segment.Segment) bool {
-	return g.IsOpen() && g.MaxTimestampMs != segment.UnknownTimestamp &&
-		(g.FirstTimestampMs != segment.UnknownTimestamp || g.SizeBytes.Load() == 0)
+	return l.roll(l.LogEndOffset(), segment.Keep, a.nowMs)
 }
 
 // rollDue is true where Kafka rolls (LogSegment.shouldRoll). A lack of memory can delay that.
@@ -49,11 +43,8 @@ func isLoaded(g *segment.Segment) bool {
 // +checklocks:a.log.mu
 func (a *appendOp) rollDue(g *segment.Segment) (bool, error) {
 	l, c, bytes := a.log, a.config, len(a.Records)
-	writable, err := g.MemIndex()
+	writable, err := l.writer.Load()
 	if err != nil {
-		return false, err
-	}
-	if err := g.LoadMaxTimestamp(); err != nil {
 		return false, err
 	}
 	size := g.SizeBytes.Load()
@@ -85,35 +76,26 @@ func (a *appendOp) rollDue(g *segment.Segment) (bool, error) {
 }
 
 // roll seals the active segment and makes a new one at end, which is the log end or the end of a gap.
-// After an error nothing has changed. It first completes the file of kept, which is the active
-// segment, or nil if the caller deletes that.
+// After an error nothing has changed.
 //
 // The next commit makes the new file durable, because it also syncs the directory. The janitor
 // writes the sealed segment's index files and the producer snapshot.
 //
 // +checklocks:l.mu
-func (l *Log) roll(end int64, kept *segment.Segment, nowMs int64) (*segment.Segment, error) {
+func (l *Log) roll(end int64, fate segment.Fate, nowMs int64) (*segment.Segment, error) {
 	old := l.segments.active.Load()
 	if old.SizeBytes.Load() == 0 {
 		return old, nil
 	}
 	g := segment.NewActive(l.Env.Segments, l.Path(), end, nowMs)
-	writable, err := old.MemIndex()
-	if err != nil {
-		return nil, err
-	}
-	if err := old.LoadMaxTimestamp(); err != nil {
+	if _, err := l.writer.Load(); err != nil {
 		return nil, err
 	}
 	spare := l.spare
 	l.spare, l.spareWanted = nil, false
-	f, err := l.Env.Segments.NextFile(spare, g, kept)
-	if err != nil {
+	if err := l.writer.Roll(g, spare, fate); err != nil {
 		return nil, err
 	}
-	index.AppendTime(writable, old.MaxTimestampMs, old.MaxTimestampAt, old.BaseOffset)
-	g.SetFile(f)
-	old.Sealed.Store(true)
 	// A snapshot without producers is written too, so that the next recovery can begin there.
 	l.seals = append(l.seals, Seal{Segment: old, Snapshot: l.producers.Snapshot(), End: end})
 	l.snapshotTaken(end)
@@ -121,7 +103,7 @@ func (l *Log) roll(end int64, kept *segment.Segment, nowMs int64) (*segment.Segm
 	l.segments.add(g)
 	l.end.Rolled(end)
 	l.Env.Janitor.Sealed(l)
-	l.tooManyFiles.Store(l.Env.Segments.OverLimit())
+	l.tooManyFiles.Store(l.Env.Segments.Cache.OverLimit())
 	return g, nil
 }
 
@@ -168,5 +150,5 @@ func (f Files) FreePreallocated(force bool) error {
 	if l.Err() != nil {
 		return nil
 	}
-	return l.segments.active.Load().GiveBackAhead(force)
+	return l.writer.FreePreallocated(force)
 }

@@ -79,7 +79,7 @@ func (s *segmentList) reset(all []*segment.Segment) (old []*segment.Segment) {
 // +checklocks:s.log.mu
 func (s *segmentList) closeIdle(from, to int, force bool) {
 	list := s.list.Load()
-	changed, idle := segment.LetGo(list.All, from, to, force)
+	changed, idle := segment.ReplaceIdle(list.All, from, to, force)
 	if changed == nil {
 		return
 	}

@@ -38,6 +38,7 @@ func (o *Opener) Create(l *partition.Log) error {
 		Dir:      o.Dir,
 		Found:    &recovery.Result{Dir: l.Path(), Producers: producer.New(), CleanedTo: -1},
 		Segments: []*segment.Segment{first},
+		Writer:   segment.NewWriter(first, 0),
 	})
 }
 

@@ -156,7 +156,7 @@ func (o *Opener) run(l *partition.Log, in recovery.Input) (*partition.State, rec
 	if err != nil {
 		return nil, stats, err
 	}
-	state, err := l.Load(o.Dir, found, in.Mode)
+	state, err := partition.NewState(l, o.Dir, found, in.Mode)
 	if err == nil && (found.HasDamageFile || len(found.Damaged) > 0) {
 		scrub.Restore(o.Env, in.Dir, state.Segments, found.Damaged)
 	}

@@ -3,7 +3,6 @@ package retention
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"kaas/internal/contain"
 	"kaas/internal/vfs"
@@ -77,8 +76,7 @@ func makeStartDurable(l *partition.Log, start int64) error {
 		if applyErr := ApplyLogStart(l); applyErr != nil {
 			return errors.Join(err, applyErr)
 		}
-		l.Env.Janitor.Doomed.Release(math.MaxInt64)
-		l.Env.Segments.FreeDead(l.Dir().Path)
+		l.Env.Segments.FreeDeleted(l.Dir().Path)
 		err = writeStart(l, start)
 	}
 	if !vfs.IsFull(err) {

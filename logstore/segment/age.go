@@ -1,6 +1,8 @@
 package segment
 
-// Age tells how old the batches of a segment are whose header has no timestamp. Owner: Log.mu.
+import "kaas/codec/batch"
+
+// Age tells how old the batches of a segment are whose header has no timestamp. The append lock guards it.
 type Age struct {
 	// AppendedMs is the time of the last append; after a start, the modification time of the file.
 	AppendedMs int64
@@ -11,7 +13,7 @@ type Age struct {
 
 // NewestMs is the time by which retention and the compaction lag judge the segment: its largest
 // timestamp, or the last append if that is later and a batch may lack a timestamp. Call
-// LoadMaxTimestamp first. Caller: Log.mu.
+// LoadMaxTimestamp first. The caller holds the append lock.
 func (g *Segment) NewestMs() int64 { return g.Age.NewestMs(g.MaxTimestampMs) }
 
 // NewestMs is Segment.NewestMs for a segment of this age with this largest timestamp.
@@ -20,4 +22,47 @@ func (a Age) NewestMs(maxTimestampMs int64) int64 {
 		return maxTimestampMs
 	}
 	return max(maxTimestampMs, a.AppendedMs)
+}
+
+// IsUntimed reports whether a batch has records and no timestamp.
+func IsUntimed(v batch.View) bool { return v.MaxTimestamp() < 0 && v.RecordCount() > 0 }
+
+// LoadMaxTimestamp makes MaxTimestampMs known. The caller holds the append lock.
+func (g *Segment) LoadMaxTimestamp() error {
+	if g.MaxTimestampMs != UnknownTimestamp {
+		return nil
+	}
+	if g.SizeBytes.Load() == 0 {
+		g.MaxTimestampMs, g.MaxTimestampAt = -1, -1
+		return nil
+	}
+	newest, ok, err := g.Index.newestTime()
+	if err != nil {
+		return err
+	}
+	g.MaxTimestampMs, g.MaxTimestampAt = -1, -1
+	if ok {
+		g.MaxTimestampMs, g.MaxTimestampAt = newest.TimestampMs, g.BaseOffset+int64(newest.RelativeOffset)
+	}
+	return nil
+}
+
+// WaitedMs is the age of the segment by the timestamp of its first batch, or by the clock if that has
+// none. The caller holds the append lock.
+func (g *Segment) WaitedMs(timestampMs, nowMs int64) (int64, error) {
+	if g.FirstTimestampMs == UnknownTimestamp {
+		f, err := g.Open()
+		if err != nil {
+			return 0, err
+		}
+		header := make([]byte, batch.HeaderBytes)
+		if _, err := f.ReadAt(header, 0); err != nil {
+			return 0, err
+		}
+		g.FirstTimestampMs = batch.View(header).MaxTimestamp()
+	}
+	if g.FirstTimestampMs >= 0 {
+		return timestampMs - g.FirstTimestampMs, nil
+	}
+	return nowMs - g.CreatedMs, nil
 }

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"sort"
+	"sync/atomic"
 )
 
 // List is the segments of a log by their base offsets. It is immutable; a change publishes a new list. The last segment is the active one.
@@ -29,3 +30,48 @@ func (l *List) From(p Position) (all []*Segment, at int64) {
 
 // Active is the segment that is appended to.
 func (l *List) Active() *Segment { return l.All[len(l.All)-1] }
+
+// Position is an offset and where its batch stands.
+type Position struct {
+	Offset int64
+	Base   int64 // base offset of the segment
+	At     int64 // bytes from the start of the segment
+}
+
+// Mark is an offset together with where it stands in the files, readable without a lock.
+//
+// Proof: there is one writer at a time. It makes seq odd, stores the fields and makes seq even again; all
+// accesses are sequentially consistent atomics. A reader that sees the same even seq before and after its loads has seen
+// no store in between, so the three values belong together. The offset alone may be loaded by itself.
+type Mark struct {
+	seq    atomic.Uint32
+	offset atomic.Int64
+	base   atomic.Int64
+	at     atomic.Int64
+}
+
+// Store publishes a position; one writer at a time.
+func (m *Mark) Store(p Position) {
+	m.seq.Add(1)
+	m.offset.Store(p.Offset)
+	m.base.Store(p.Base)
+	m.at.Store(p.At)
+	m.seq.Add(1)
+}
+
+// Load returns a position that was stored.
+func (m *Mark) Load() Position {
+	for {
+		seq := m.seq.Load()
+		if seq&1 != 0 {
+			continue
+		}
+		p := Position{m.offset.Load(), m.base.Load(), m.at.Load()}
+		if m.seq.Load() == seq {
+			return p
+		}
+	}
+}
+
+// Offset loads the offset alone.
+func (m *Mark) Offset() int64 { return m.offset.Load() }

@@ -3,173 +3,23 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math"
+	"sync/atomic"
 
 	"kaas/codec/batch"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/logfile"
-	"kaas/logstore/remotelog"
 )
 
 const (
-	// coldWindowBytes is how far a read that misses the page cache looks ahead.
-	coldWindowBytes = 8 << 20
 	// lookIntoBytes bounds how far a read asks whether a map is in memory before it looks for batches there, and
 	// lookBehindBytes is what it asks for beyond the bytes of the answer: the way from an index entry to the batch.
 	lookIntoBytes   = 4 << 20
 	lookBehindBytes = 64 << 10
 )
-
-// Slice is a range of a segment file that holds whole batches. It pins the segment until Release: the descriptor stays
-// open, the map mapped and the bytes as they are, whatever rolls, retention or compaction do meanwhile. Its last bytes may be
-// Buffered.
-type Slice struct {
-	FD     int
-	Offset int64
-	Len    int
-	Mem    []byte // mmap view of the same bytes, or nil
-
-	// VisibleEnd is the first offset that the reader could not see when it read. All offsets in the slice are below it.
-	VisibleEnd int64
-
-	Populated bool // Populate was called
-
-	segment  *Segment
-	block    *remotelog.Range // pinned in place of a segment
-	chunk    *TailChunk       // has the bytes from the position chunkAt on; nil: the file has all
-	chunkAt  uint32
-	resident bool // the bytes were in memory when they were read
-	more     bool // another batch that may be seen stands behind them in the segment
-	older    bool // what may be seen ends in a later segment
-}
-
-// Release unpins the segment. It is idempotent for one owner of the value; do not copy a Slice and release both.
-func (s *Slice) Release() {
-	s.releaseChunk()
-	if s.segment != nil {
-		s.segment.Release()
-		s.segment = nil
-	} else if s.block != nil {
-		s.block.Pin.Release()
-		s.block = nil
-	}
-}
-
-// More says that the read was ended by its bound of bytes: another batch that may be seen follows in the segment.
-func (s *Slice) More() bool { return s.more }
-
-// Older says that the bytes are of a segment before the one in which what may be seen ends, or stand before
-// a damaged range. A read never goes on into the next segment.
-func (s *Slice) Older() bool { return s.older }
-
-// RemovedFrom reports whether the slice pins a segment that is not in the list.
-func (s *Slice) RemovedFrom(list *List) bool {
-	if s.segment == nil {
-		return false
-	}
-	i := list.Find(s.segment.BaseOffset)
-	return i < 0 || list.All[i] != s.segment
-}
-
-// UpperOffset is above all offsets in the slice: the base offset of the batch behind it, or the end of its segment. It asks no disk,
-// so where that would have to be asked it is the largest offset there is.
-func (s *Slice) UpperOffset() int64 {
-	g, at := s.segment, s.Offset+int64(s.Len)
-	switch {
-	case s.block != nil:
-		return s.block.NextOffset
-	case g == nil:
-	case s.more && s.chunk != nil && at >= s.chunk.Base():
-		return be64(s.chunk.Bytes(at, at+8))
-	case s.more:
-		if m := g.log.Load(); m != nil && s.Mem != nil && int64(len(m.mem)) >= at+8 {
-			var next int64
-			if vfs.ReadMapped(func() { next = be64(m.mem[at:]) }) == nil && next > 0 { // zeros: behind the end of a truncated file
-				return next
-			}
-		}
-	case g.Sealed.Load():
-		return g.EndOffset.Load()
-	}
-	return math.MaxInt64
-}
-
-// Pin takes the pin out of the slice, so that it can be handed on without an allocation; Release on the slice does
-// nothing after it. It returns nil for an empty slice. Call TakeBuffered first.
-func (s *Slice) Pin() interface{ Release() } {
-	g, block := s.segment, s.block
-	s.segment, s.block = nil, nil
-	if block != nil {
-		return block.Pin
-	}
-	if g == nil {
-		return nil
-	}
-	return g
-}
-
-// Resident says whether the bytes are in memory and likely to be so when they are sent, without touching them. What a disk's
-// readahead brought and nobody has used is the first that goes when memory is short, often before the next fetch. So where a
-// reader met bytes that were not in memory, only what was appended just now counts as being there for some seconds; who
-// populates the rest marks it as used, too.
-func (s *Slice) Resident() bool {
-	g := s.segment
-	if g == nil {
-		return s.resident || logfile.Resident(s.FD, s.Offset, s.Len, s.Mem)
-	}
-	if s.inMemory() {
-		return true
-	}
-	missed := g.missedMs.Load()
-	if missed == 0 && s.resident || g.isYoung(s.Offset) {
-		return s.readable()
-	}
-	if g.isCold(missed) {
-		return false
-	}
-	if s.resident || logfile.Resident(s.FD, s.Offset, s.fileBytes(), s.Mem) {
-		return true
-	}
-	g.missedAt(s.Offset)
-	return false
-}
-
-// Warm says that Populate would gain nothing: all bytes are in memory, and hardly by a disk's readahead, since no reader of this
-// process has missed any of their segment.
-func (s *Slice) Warm() bool {
-	if s.fileBytes() == 0 || s.block != nil {
-		return true
-	}
-	return s.Mem != nil && s.segment != nil && s.segment.missedMs.Load() == 0 &&
-		logfile.Resident(s.FD, s.Offset, s.fileBytes(), s.Mem)
-}
-
-// isCold says whether missed, when a reader last had to wait for a disk, is not long ago.
-func (g *Segment) isCold(missed int64) bool {
-	return missed != 0 && g.env.clock().UnixMilli()-missed < limits.ColdReaderMs
-}
-
-// Missed notes that a reader has to wait for a disk.
-func (g *Segment) Missed() { g.missedMs.Store(g.env.clock().UnixMilli()) }
-
-// missedAt is Missed for a read at a position, unless nearly all that follows is in memory. Some hosts evict single
-// idle pages all the time. Few pages are read then, so there is no readahead to distrust.
-func (g *Segment) missedAt(at int64) {
-	if m := g.log.Load(); m != nil && !g.isCold(g.missedMs.Load()) {
-		to := min(at+coldWindowBytes, g.SizeBytes.Load())
-		if from := max(min(at, to-coldWindowBytes), 0); from < to && to <= int64(len(m.mem)) && logfile.MostlyResident(m.mem[from:to]) {
-			return
-		}
-	}
-	g.Missed()
-}
-
-// Populate brings the bytes into memory and into this process' page table; it blocks, so never call it on an event loop.
-func (s *Slice) Populate() {
-	_ = s.Load() // what cannot be read fails again, and is reported, when it is sent
-}
 
 // Read looks for the first batch that ends at or after offset. What may be seen ends at position limitAt of the segment with the
 // base offset limitBase. mapBytes is the final length of a map of the active segment; 0: the bytes may not be mapped. Answers without
@@ -218,10 +68,10 @@ func (g *Segment) readFile(r readRequest) (Slice, error) {
 	if noWait && g.env.network {
 		return none, logfile.ErrWouldBlock // even a cached page may have to be revalidated with the server
 	}
-	if !minOneBatch && g.misfits.exceeds(offset-g.BaseOffset, maxBytes) {
+	if !minOneBatch && g.oversized.exceeds(offset-g.BaseOffset, maxBytes) {
 		return Slice{}, nil
 	}
-	if noWait && g.file.Load() == nil {
+	if noWait && g.cached.file.Load() == nil {
 		return none, logfile.ErrWouldBlock
 	}
 	f, err := g.Open()
@@ -242,10 +92,10 @@ func (g *Segment) readFile(r readRequest) (Slice, error) {
 		if due && noWait {
 			return none, logfile.ErrWouldBlock // the index may have to be opened, or was evicted
 		}
-		if due && g.aborted.Load() == nil {
-			_, _ = g.AbortedTxns() // so that no event loop reads it; an error is told to who asks
+		if due && g.Txns.aborted.Load() == nil {
+			_, _ = g.Txns.Entries() // so that no event loop reads it; an error is told to who asks
 		}
-		if at, err = g.positionBefore(offset, noWait); err != nil {
+		if at, err = g.Index.positionBefore(offset, noWait); err != nil {
 			return none, headerError(g, at, err)
 		}
 		at = max(at, r.start)
@@ -276,13 +126,13 @@ func (g *Segment) readFile(r readRequest) (Slice, error) {
 		return none, nil
 	}
 	if !minOneBatch && size > int64(maxBytes) {
-		g.misfits.add(offset-g.BaseOffset, size)
+		g.oversized.add(offset-g.BaseOffset, size)
 		return Slice{}, nil
 	}
 	return g.slice(&walk, at, size, end, maxBytes, mapBytes)
 }
 
-// find is walk.Find from where the index says. An index that names no batch there, although its file is well formed, is made anew.
+// find is walk.Find from where the index says. An index that names no batch there, although its file is well formed, is rebuilt.
 func (g *Segment) find(walk *logfile.HeaderWalk, from, offset, end int64) (at, size int64, err error) {
 	at, size, err = walk.Find(from, offset, end, g.BaseOffset, g.EndOffset.Load()) // loaded after end, so it is not behind that
 	if err == nil || from == 0 || !errors.Is(err, logfile.ErrTorn) {
@@ -291,8 +141,8 @@ func (g *Segment) find(walk *logfile.HeaderWalk, from, offset, end int64) (at, s
 	if walk.NoWait {
 		return at, 0, logfile.ErrWouldBlock // the whole segment has to be read
 	}
-	if err = g.reindex(err); err == nil {
-		if from, err = g.PositionBefore(offset); err == nil {
+	if err = g.Index.reindex(err); err == nil {
+		if from, err = g.Index.PositionBefore(offset); err == nil {
 			return walk.Find(from, offset, end, g.BaseOffset, g.EndOffset.Load())
 		}
 	}
@@ -313,7 +163,7 @@ func (g *Segment) slice(walk *logfile.HeaderWalk, at, size, end int64, maxBytes 
 		}
 	}
 	if !walk.NoWait && !g.env.network { // on NFS an fstat writes the dirty pages back; CopyTo notices a short file
-		if err := g.holds(g.file.Load(), at+length); err != nil {
+		if err := g.holds(g.cached.file.Load(), at+length); err != nil {
 			return Slice{FD: -1}, headerError(g, at, err)
 		}
 	}
@@ -349,19 +199,37 @@ func (g *Segment) wholeBatches(walk *logfile.HeaderWalk, at, size, stop int64) (
 		}
 	}
 	end := at + size
-	if indexed, err := g.boundaryBefore(stop, walk.NoWait); err == logfile.ErrWouldBlock {
+	if indexed, err := g.Index.boundaryBefore(stop, walk.NoWait); err == logfile.ErrWouldBlock {
 		return 0, err
 	} else if err == nil && indexed > end && indexed+batch.HeaderBytes <= g.SizeBytes.Load() {
 		if whole, err := walk.WholeBefore(indexed, stop); !errors.Is(err, logfile.ErrTorn) {
 			return whole - at, err
 		}
-		// What the index names is no batch. The headers tell as well, and a lookup there will have the index made anew.
+		// What the index names is no batch. The headers tell as well, and a lookup there will have the index rebuilt.
 	}
 	end, err := walk.WholeBefore(end, stop)
 	if errors.Is(err, logfile.ErrTorn) {
 		err = nil // the log is damaged there, and read up to it
 	}
 	return end - at, err
+}
+
+// recentBatch finds the batch that holds offset, if it is among the newest.
+func (g *Segment) recentBatch(offset int64) (at, size int64, ok bool) {
+	r := g.recent.Load()
+	if r == nil || offset < g.BaseOffset {
+		return 0, 0, false
+	}
+	return r.Find(uint64(offset-g.BaseOffset), &g.SizeBytes)
+}
+
+// holds fails if the log file ends before the position end.
+func (g *Segment) holds(f vfs.File, end int64) error {
+	size, err := f.Size()
+	if err == nil && size < end {
+		err = fmt.Errorf("the file was truncated to %d of %d bytes: %w", size, g.SizeBytes.Load(), io.ErrUnexpectedEOF)
+	}
+	return err
 }
 
 func headerError(g *Segment, at int64, err error) error {
@@ -374,4 +242,79 @@ func headerError(g *Segment, at int64, err error) error {
 	}
 	g.shareError(err)
 	return fmt.Errorf("%w: %s at %d: %w", ErrStorage, g.Path(layout.LogSuffix), at, err)
+}
+
+// CountDamagedIn names the gauge of the segments that have Damage. Call it before the first segment
+// is made.
+func (e *Env) CountDamagedIn(gauge *atomic.Int64) { e.damaged = gauge }
+
+// Damage returns the ranges that are known to be damaged, in order. They must not be changed.
+func (g *Segment) Damage() []logfile.DamagedRange {
+	if ranges := g.damage.Load(); ranges != nil {
+		return *ranges
+	}
+	return nil
+}
+
+// SetDamage replaces the ranges that Read keeps out of its slices. The caller keeps the segment in
+// its partition's list.
+func (g *Segment) SetDamage(ranges []logfile.DamagedRange) {
+	var next *[]logfile.DamagedRange
+	change := int64(0)
+	if len(ranges) > 0 {
+		next, change = new(ranges), 1
+	}
+	if g.damage.Swap(next) != nil {
+		change--
+	}
+	if change != 0 && g.env.damaged != nil {
+		g.env.damaged.Add(change)
+	}
+}
+
+// readAround reads only between the damaged ranges before and behind the offset. If the offset is
+// in one, the error wraps that logfile.DamagedRange.
+func (g *Segment) readAround(r readRequest, ranges []logfile.DamagedRange) (Slice, error) {
+	visibleEnd := r.end
+	for _, d := range ranges {
+		switch {
+		case d.Unreadable || d.Position >= r.end:
+		case r.offset >= d.ToOffset:
+			r.start = d.End()
+		case r.offset >= d.FromOffset:
+			return Slice{FD: -1}, fmt.Errorf("%s at %d: %w: %w",
+				g.Path(layout.LogSuffix), d.Position, logfile.ErrTorn, d)
+		default:
+			r.end = d.Position
+		}
+	}
+	s, err := g.read(r)
+	s.older = s.Len > 0 && r.end < visibleEnd // waiting for more bytes would not help
+	return s, err
+}
+
+// oversizedBatches remembers the sizes of batches that were too large for the rest of an answer. A reader that lags in many partitions asks
+// for each of them with every fetch, until its turn comes, and each look would be one into the index, the page cache and the log.
+//
+// A word holds the offset that was asked for, relative to the segment's base, above the size in bytes; readers at other offsets may
+// take its place. The batches of a Segment never change. No lock; the zero value knows none.
+type oversizedBatches [1 << oversizedBits]atomic.Uint64
+
+const oversizedBits = 3
+
+// slot is by Fibonacci hashing: batches of the same number of records would share their low bits.
+func (m *oversizedBatches) slot(offset int64) *atomic.Uint64 {
+	return &m[uint32(offset)*0x9e3779b9>>(32-oversizedBits)]
+}
+
+func (m *oversizedBatches) add(offset, sizeBytes int64) {
+	if uint64(offset|sizeBytes) <= math.MaxUint32 {
+		m.slot(offset).Store(uint64(offset)<<32 | uint64(sizeBytes))
+	}
+}
+
+// exceeds says that the batch of offset is known to have more than maxBytes.
+func (m *oversizedBatches) exceeds(offset int64, maxBytes int) bool {
+	word := m.slot(offset).Load()
+	return int64(word>>32) == offset && int64(uint32(word)) > int64(max(maxBytes, 0))
 }

@@ -47,7 +47,7 @@ func (g *Segment) readWithChunk(r readRequest, c *TailChunk) (Slice, error) {
 	if !r.minOneBatch && size > int64(r.maxBytes) {
 		return Slice{}, nil
 	}
-	if g.file.Load() == nil { // see CloseFailed
+	if g.cached.file.Load() == nil { // see Cache.CloseFailed
 		if r.noWait {
 			return Slice{FD: -1}, logfile.ErrWouldBlock
 		}
@@ -55,7 +55,7 @@ func (g *Segment) readWithChunk(r readRequest, c *TailChunk) (Slice, error) {
 			return Slice{FD: -1}, headerError(g, at, err)
 		}
 	}
-	return g.extend(Slice{FD: g.opened.FD(), Offset: at, segment: g}, r, c, size)
+	return g.extend(Slice{FD: g.cached.opened.FD(), Offset: at, segment: g}, r, c, size)
 }
 
 // findInChunk returns the batch that has the offset, or a position before the chunk.
@@ -67,7 +67,7 @@ func (g *Segment) findInChunk(r readRequest, c *TailChunk) (at, size int64, err 
 	if r.offset < batch.View(batches).BaseOffset() {
 		return -1, 0, nil
 	}
-	if at, err = g.positionBefore(r.offset, r.noWait); err != nil {
+	if at, err = g.Index.positionBefore(r.offset, r.noWait); err != nil {
 		return at, 0, err
 	}
 	walk := logfile.HeaderWalk{FD: -1, Mem: batches, MemAt: c.Base()}

@@ -13,6 +13,25 @@ import (
 	"kaas/internal/vfs"
 )
 
+// A Reclaimer frees the space of deleted logs without delaying commits.
+//
+// Unlinking a large file is one long operation of the file system, and of a disk that discards freed
+// blocks. Each commit waits behind it. So a large file is truncated in steps, with pauses while
+// commits go on. There are no pauses on a volume that is nearly full, for a file that has waited for
+// reclaimPatience, or after Hurry. docs/dev/storage.md has the reasons.
+//
+// Truncation destroys bytes that an unlink would leave to other users of the file. Therefore:
+//
+//   - A file is truncated only when its new name is durable. Under the old name, a start would take
+//     it for a torn log and drop the segments behind it.
+//   - A file is truncated only if nobody else has it (vfs.Sole), such as a reader, or a backup by a
+//     hard link, a descriptor or a symbolic link. All others are unlinked whole.
+//   - No truncation splits a folio of the page cache. That would fill the rest of the folio with
+//     zeros, while a consumer's socket may still refer to it after a sendfile.
+//
+// The files have been renamed already, so a start removes what a crash leaves of them. Each log
+// directory that has work has one goroutine. Reclaimer.mu is a leaf.
+
 const (
 	// reclaimStepBytes: beside commits a deleted file shrinks by so much at a time, because a disk that discards what is freed answers
 	// nothing else meanwhile. It takes about as long as a commit. A rest of reclaimRestFactor times as long follows, of
@@ -46,10 +65,10 @@ type Reclaimer struct {
 type lane struct {
 	*Reclaimer
 	logDir string
-	jobs   []job         // that wait; owner: Queue.mu
+	jobs   []job         // that wait; owner: Reclaimer.mu
 	hurry  atomic.Bool   // files are unlinked whole
 	owed   time.Duration // rest that was too short to be taken; owner: the goroutine
-	done   chan struct{} // closed when it is out of work, and of Queue.lanes
+	done   chan struct{} // closed when it is out of work, and of Reclaimer.lanes
 }
 
 // job is a file or a directory.
@@ -59,7 +78,7 @@ type job struct {
 	came  time.Time
 }
 
-// NewReclaimer makes an empty Queue that is never busy.
+// NewReclaimer makes an empty Reclaimer that is never busy.
 func NewReclaimer(fsys vfs.FS, logger *slog.Logger) *Reclaimer {
 	return &Reclaimer{fs: fsys, logger: logger, lanes: map[string]*lane{}, Busy: func() bool { return false }}
 }
@@ -203,7 +222,7 @@ func (l *lane) hasRoom() bool {
 	return err == nil && usable > total/reclaimFreeShare
 }
 
-// cutGently cuts one piece off and rests: in small steps if the page cache lets go of all of it, else whole.
+// cutGently cuts one piece off and rests: in small steps if the page cache can drop all of it, else whole.
 func (l *lane) cutGently(f vfs.File, size, to int64) error {
 	step := vfs.LargestFolioBytes
 	if vfs.Evict(f, to, to+step) {

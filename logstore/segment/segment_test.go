@@ -12,7 +12,7 @@ import (
 )
 
 // TestSliceOutlivesItsSegment: who holds a slice reads the same bytes after the segment was taken out of the list and its files
-// were set aside; nobody gets a reference any more; the last release lets the files and the maps go.
+// were set aside; nobody gets a reference any more; the last release frees the files and the maps.
 func TestSliceOutlivesItsSegment(t *testing.T) {
 	t.Parallel()
 	fsys := vfs.NewMem()
@@ -35,9 +35,9 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 	if _, err := f.WriteAt(written, 0); err != nil {
 		t.Fatal(err)
 	}
-	g.AddRecent(0, 0)
-	g.EndOffset.Store(1)
-	g.SizeBytes.Store(int64(len(written)))
+	w := NewWriter(g, 0)
+	w.AddBatch(written, 0, false)
+	w.Publish(1, int64(len(written)), 1)
 
 	if !g.Acquire() {
 		t.Fatal("a segment of the list has a reference")
@@ -46,14 +46,14 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 	if err != nil || s.Len != len(written) || !bytes.Equal(s.Mem, written) {
 		t.Fatalf("read %d bytes, want %d: %v", s.Len, len(written), err)
 	}
-	if n := env.MapsInUse(); n != 1 {
+	if n := env.Cache.MapsInUse(); n != 1 {
 		t.Fatalf("%d maps for one read", n)
 	}
 	if err := g.MoveAside(); err != nil {
 		t.Fatal(err)
 	}
 	g.Release() // the list's
-	if env.Bury(); !bytes.Equal(s.Mem, written) {
+	if env.Cache.RemoveObsolete(); !bytes.Equal(s.Mem, written) {
 		t.Fatal("the bytes changed under the slice")
 	}
 	if !g.Acquire() { // the slice's reference keeps it alive
@@ -66,17 +66,17 @@ func TestSliceOutlivesItsSegment(t *testing.T) {
 		t.Fatal("the slice still has the pin that was taken out")
 	}
 	select {
-	case <-env.Wake():
-		t.Fatal("the segment died before its last reference went away")
+	case <-env.Cache.Obsolete():
+		t.Fatal("the segment was obsolete before its last reference went away")
 	default:
 	}
 	pin.Release()
-	<-env.Wake()
+	<-env.Cache.Obsolete()
 	if g.Acquire() {
-		t.Fatal("a dead segment gave a reference")
+		t.Fatal("an obsolete segment gave a reference")
 	}
-	env.Bury()
-	if n := env.MapsInUse(); n != 0 {
+	env.Cache.RemoveObsolete()
+	if n := env.Cache.MapsInUse(); n != 0 {
 		t.Fatalf("%d maps are left", n)
 	}
 	if left, err := fsys.List("/t-0"); err != nil || len(left) != 0 {

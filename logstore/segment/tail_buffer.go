@@ -8,10 +8,56 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/internal/budget"
 	"kaas/internal/bufpool"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 )
+
+// A Tail keeps the newest bytes of a log in pooled memory.
+//
+// # The problem
+//
+// A small batch costs less to copy than to write. Written at once, it takes one system call on an
+// event loop, a second to get into the journal's block, and on a network volume one more for each
+// reader. The first of these also blocks for as long as the volume is frozen. But a producer with
+// acks=all is promised nothing before the commit, and afterwards the journal has its bytes. So the
+// log's file can get them later, many batches at a time, from a goroutine that may block.
+//
+// # Invariants
+//
+// A byte is buffered while it is in memory and not yet in the log's file.
+//
+//  1. The file is a prefix of the log. Bytes reach it in order and without holes, so a write that
+//     bypasses the memory first writes what is buffered.
+//  2. An append is buffered only if neither its producer nor a consumer hears of it before its
+//     commit. So a killed process loses no byte that it would have kept without a tail,
+//     except those that nobody was told about.
+//  3. Only the active segment has buffered bytes. A roll writes them first.
+//  4. A sync counts only for the bytes that were in the file when it began. So the journal keeps
+//     every committed byte that is buffered, and no recovery point passes one.
+//  5. A buffered byte stays in memory and readable until it is in the file, also if the volume is
+//     full. It is dropped only with its segment, when that is deleted or the log is closed or
+//     recovered.
+//  6. A byte is buffered for at most about MaxTailAge while the volume takes writes.
+//  7. The bytes of a chunk never change while somebody can read them. Readers take no lock.
+//  8. Every chunk is counted in the memory budget. An idle log has none.
+//
+// # Steps
+//
+//  1. An append copies its batches to the end of the log's one chunk, and queues the Tail with
+//     the TailWriter of its log directory.
+//  2. If they do not fit, a new chunk takes over what is still needed: the bytes that are buffered,
+//     not committed, or about to be read. The tail is thus contiguous, so one write or one slice
+//     covers it. Readers keep the old chunk for as long as they copy from it.
+//  3. The TailWriter writes a tail when it has flushBytes, and in any case once in MaxTailAge. It
+//     takes the chunk from a log that was idle for that long, and from any log while memory is
+//     short. Several workers write different tails at a time.
+//  4. An append that gets no memory writes to the file, on a goroutine that may wait for it.
+//
+// # Locks
+//
+// Only writeMu is held while the file is written. Append does not take it.
 
 const (
 	// MaxTailAppendBytes is the largest append that is buffered. Beyond it, the copy costs as much as
@@ -38,24 +84,24 @@ var (
 
 // TailOwner is the log that a buffer belongs to.
 type TailOwner interface {
-	// WriteFailed is called, without a lock, when a write of the Writer has failed.
+	// WriteFailed is called, without a lock, when a write of the TailWriter has failed.
 	WriteFailed(b *Tail, err error)
 }
 
 // Tail is the tail of one file. Append, Restore and Drain are called under the log's
-// lock, the other methods by anybody. A nil Buffer is empty, and can be read and flushed.
+// lock, the other methods by anybody. A nil Tail is empty, and can be read and flushed.
 type Tail struct {
 	chunk atomic.Pointer[TailChunk] // written under mu; it ends where the log does
 	// written is the position up to which the file has the log, while there is a chunk.
 	written atomic.Int64
 	readTo  atomic.Int64 // where the last read from memory ended
 	failing atomic.Bool  // the last write failed
-	urgent  atomic.Bool  // it is in Writer.urgent
+	urgent  atomic.Bool  // it is in TailWriter.urgent
 	writer  *TailWriter
 
 	mu sync.Mutex
 	// +checklocks:mu
-	queued bool // the Writer will visit it
+	queued bool // the TailWriter will visit it
 	// +checklocks:mu
 	used bool // appended to since the last visit
 
@@ -66,7 +112,7 @@ type Tail struct {
 	file  io.WriterAt
 	owner TailOwner
 
-	// These are guarded by Writer.mu.
+	// These are guarded by TailWriter.mu.
 	next *Tail
 	due  time.Duration
 }
@@ -313,7 +359,7 @@ func (b *Tail) flushForWriter() bool {
 	return !errors.Is(err, ErrTailFailed)
 }
 
-// visit writes a buffer that the Writer has taken from its queue. If the log is idle, or with evict,
+// visit writes a buffer that the TailWriter has taken from its queue. If the log is idle, or with evict,
 // it frees the chunk. A buffer that keeps its chunk is queued again.
 func (b *Tail) visit(evict bool) {
 	writable := b.flushForWriter()
@@ -327,4 +373,96 @@ func (b *Tail) visit(evict bool) {
 	if b.queued {
 		b.writer.enqueue(b)
 	}
+}
+
+// TailChunk holds the whole batches from a position of a log's file on. It only grows.
+//
+// Chunks are reused, so a reader may load a pointer to one that then dies and serves another log.
+// It therefore raises refs only from a count above zero, and then checks that its buffer still has
+// this chunk. The other fields are set before refs is, and read only after that check.
+type TailChunk struct {
+	refs   atomic.Int32
+	base   int64
+	end    atomic.Int64
+	bytes  []byte // memory.B
+	memory *bufpool.Buf
+}
+
+var chunks = sync.Pool{New: func() any { return new(TailChunk) }}
+
+// newChunk returns an empty chunk. The caller has taken sizeBytes from the share.
+func newChunk(base int64, sizeBytes int, share *budget.Share) *TailChunk {
+	c := chunks.Get().(*TailChunk)
+	c.memory = bufpool.Get(sizeBytes)
+	c.memory.Charge(share, int64(sizeBytes))
+	c.bytes = c.memory.B
+	c.base = base
+	c.end.Store(base)
+	c.refs.Store(1)
+	return c
+}
+
+var errNoMemory = errors.New("the memory for the tails of logs is in use")
+
+// ReadChunk returns a chunk that belongs to no buffer. read fills in up to maxBytes of the log from
+// a position on, and returns how many.
+func (w *TailWriter) ReadChunk(position int64, maxBytes int, read func([]byte) (int, error)) (*TailChunk, error) {
+	sizeBytes := w.takeMemory(maxBytes, maxBytes)
+	if sizeBytes == 0 {
+		return nil, errNoMemory
+	}
+	c := newChunk(position, sizeBytes, w.Memory)
+	n, err := read(c.bytes[:maxBytes])
+	if err != nil {
+		c.Release()
+		return nil, err
+	}
+	c.end.Add(int64(n))
+	return c, nil
+}
+
+func (c *TailChunk) retain() bool {
+	for {
+		n := c.refs.Load()
+		if n == 0 {
+			return false
+		}
+		if c.refs.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+}
+
+// Release drops a reference.
+func (c *TailChunk) Release() {
+	switch n := c.refs.Add(-1); {
+	case n == 0:
+		c.memory.Release()
+		c.memory, c.bytes = nil, nil
+		chunks.Put(c)
+	case n < 0:
+		panic("tail: chunk released twice")
+	}
+}
+
+// Base is the position of the first byte. All before it is in the file.
+func (c *TailChunk) Base() int64 { return c.base }
+
+// End is the position after the last byte.
+func (c *TailChunk) End() int64 { return c.end.Load() }
+
+// Bytes returns what lies between two positions. It is valid until Release.
+func (c *TailChunk) Bytes(from, to int64) []byte { return c.bytes[from-c.base : to-c.base : to-c.base] }
+
+// Part is Bytes as a buffer, which keeps the chunk's memory until it is released itself.
+func (c *TailChunk) Part(from, to int64) *bufpool.Buf {
+	return c.memory.Part(int(from-c.base), int(to-c.base))
+}
+
+func (c *TailChunk) fits(bytes int) bool { return int(c.End()-c.base)+bytes <= len(c.bytes) }
+
+func (c *TailChunk) add(batches []byte) {
+	end := c.End()
+	copy(c.bytes[end-c.base:], batches)
+	c.end.Store(end + int64(len(batches)))
 }

@@ -1,276 +1,240 @@
 package segment
 
 import (
-	"io"
-	"runtime"
-	"sync"
-	"sync/atomic"
-	"time"
+	"errors"
+	"fmt"
+	"io/fs"
 
-	"kaas/internal/budget"
-	"kaas/internal/bufpool"
-	"kaas/internal/parallel"
+	"golang.org/x/sys/unix"
+
+	"kaas/codec/batch"
+	"kaas/internal/vfs"
+	"kaas/logstore/index"
+	"kaas/logstore/journal"
+	"kaas/logstore/layout"
 )
 
-const (
-	// MaxTailAge is how long a byte stays buffered, unless the volume is too slow for that.
-	MaxTailAge = time.Second
-	// Many logs are written in steps. Those of one topic would otherwise all be due at once.
-	steps = 40
-	// networkWrites run at a time on a network volume, where each may take a round trip.
-	networkWrites = 4
-	// A local write of a few pages takes less time than waking a thread. So each further goroutine
-	// needs visitsPerWorker buffers that are due.
-	visitsPerWorker = 16
-)
-
-// TailOptions configure a Writer.
-type TailOptions struct {
-	// Memory counts the chunks of all log directories.
-	Memory *budget.Share
-	// Network says that a failed write may have lost earlier ones, whatever its error.
-	Network bool
-}
-
-// TailWriter writes the buffers of one log directory. It has a goroutine while any of them has a chunk.
-// Each write is a copy into the page cache, so that goroutine starts workers when several are due.
-type TailWriter struct {
-	TailOptions
-	started time.Time
-	wake    chan struct{}
-	short   atomic.Bool // memory is short
-	all     atomic.Bool // see WriteAll
-	done    sync.WaitGroup
-
-	// These belong to the goroutine, and are read by its workers.
-	batch   []*Tail
-	evicts  bool
-	flushes *parallel.Loop
-	visits  *parallel.Loop
-
-	mu sync.Mutex
-	// +checklocks:mu
-	first *Tail // the queue, in the order of Buffer.due
-	// +checklocks:mu
-	last *Tail
-	// +checklocks:mu
-	queued int
-	// +checklocks:mu
-	urgent []*Tail // those with flushBytes
-	// +checklocks:mu
-	running bool
-	// +checklocks:mu
-	stopped bool
-}
-
-// NewTailWriter returns a writer without buffers.
-func NewTailWriter(o TailOptions) *TailWriter {
-	w := &TailWriter{TailOptions: o, started: time.Now(), wake: make(chan struct{}, 1)}
-	w.flushes = parallel.NewLoop(w.flush)
-	w.visits = parallel.NewLoop(w.visit)
-	return w
-}
-
-// NewBuffer returns an empty buffer for a file. Close it before the file.
-func (w *TailWriter) NewBuffer(file io.WriterAt, owner TailOwner) *Tail {
-	return &Tail{writer: w, file: file, owner: owner}
-}
-
-// Logs is about how many logs have a chunk.
-func (w *TailWriter) Logs() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.queued
-}
-
-// WriteAll has every buffer written now. It does not wait for that.
-func (w *TailWriter) WriteAll() {
-	w.all.Store(true)
-	w.signal()
-}
-
-// Stop ends the goroutine for good. What is still buffered stays so until a Flush.
-func (w *TailWriter) Stop() {
-	w.mu.Lock()
-	w.stopped = true
-	w.mu.Unlock()
-	w.signal()
-	w.done.Wait()
-}
-
-// takeMemory returns the size of a chunk that it has taken from the share, or 0.
+// Writer appends to the active segment of a log. It is the only type that changes the batches of a
+// segment, and a roll moves it on to the next one. So a sealed segment never changes.
 //
-// Above half of the share, chunks get no space to spare. Above three quarters, the oldest are written
-// and freed until half is left.
-func (w *TailWriter) takeMemory(neededBytes, wantedBytes int) int {
-	limit, used := w.Memory.LimitBytes(), w.Memory.UsedBytes()
-	if used+int64(wantedBytes) > limit/2 {
-		wantedBytes = neededBytes
-	}
-	sizeBytes := bufpool.Capacity(wantedBytes)
-	used += int64(sizeBytes)
-	if used > limit/4*3 && !w.short.Swap(true) {
-		w.signal()
-	}
-	if !w.Memory.TryTake(int64(sizeBytes)) {
-		w.Memory.CountWait() // for the volume, to which the append now has to write
-		return 0
-	}
-	return sizeBytes
+// A Writer is not safe for concurrent use. Each log has one, behind its append lock. It relies on
+// the reference that the log's list has to the segment.
+type Writer struct {
+	segment         *Segment
+	bytesSinceIndex int64
+
+	preallocateAt int64 // the size at which Preallocate is due
+	checkedBytes  int64 // the size at the last Preallocate
+	checkedMs     int64 // when that was; 0: never
+	idleBytes     int64 // the size at the last FreePreallocated
 }
 
-func (w *TailWriter) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default: // a wake-up is pending already
-	}
+// NewWriter continues an active segment, which has grown by bytesSinceIndex since its last index entry.
+func NewWriter(g *Segment, bytesSinceIndex int64) Writer {
+	return Writer{segment: g, bytesSinceIndex: bytesSinceIndex}
 }
 
-func (w *TailWriter) enqueue(b *Tail) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	b.due = time.Since(w.started) + MaxTailAge
-	if w.last == nil {
-		w.first = b
-	} else {
-		w.last.next = b
+// Load reads what an append or a roll needs from the index files, and returns the index.
+func (w *Writer) Load() (*index.Writable, error) {
+	g := w.segment
+	if entries := g.Index.Writable(); entries != nil && g.MaxTimestampMs != UnknownTimestamp {
+		return entries, nil
 	}
-	w.last = b
-	w.queued++
-	if !w.running && !w.stopped {
-		w.running = true
-		w.done.Go(w.run)
-	} else if w.queued == steps {
-		w.signal()
+	entries, err := g.Index.LoadWritable()
+	if err != nil {
+		return nil, err
 	}
+	return entries, g.LoadMaxTimestamp()
 }
 
-// enqueueUrgent is called for a buffer that is queued, so the goroutine runs.
-func (w *TailWriter) enqueueUrgent(b *Tail) {
-	w.mu.Lock()
-	w.urgent = append(w.urgent, b)
-	w.mu.Unlock()
-	w.signal()
+// IsLoaded reports whether Load, WaitedMs and a buffered append need nothing from the files.
+func (w *Writer) IsLoaded() bool {
+	g := w.segment
+	return g.IsOpen() && g.MaxTimestampMs != UnknownTimestamp &&
+		(g.FirstTimestampMs != UnknownTimestamp || g.SizeBytes.Load() == 0)
 }
 
-// dequeue returns the first buffer, if it is due or early is set.
-func (w *TailWriter) dequeue(early bool) *Tail {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	b := w.first
-	if b == nil || w.stopped || !early && b.due > time.Since(w.started) {
+// OpenBuffer returns the buffer for an append at a position, or nil if the file is not open or a
+// failed write has left its end in doubt.
+func (w *Writer) OpenBuffer(tails *TailWriter, owner TailOwner, at int64) *Tail {
+	g := w.segment
+	if g.end.unsure || g.cached.file.Load() == nil {
 		return nil
 	}
-	w.first, b.next = b.next, nil
-	if w.first == nil {
-		w.last = nil
+	b := g.Buffer()
+	if b == nil {
+		b = tails.NewBuffer(g.cached.opened.File, owner)
+		g.cached.opened.buffer.Store(b)
+		g.end.witness.CompareAndSwap(0, at+magicAt)
 	}
-	w.queued--
 	return b
 }
 
-func (w *TailWriter) run() {
-	timer := time.NewTimer(MaxTailAge)
-	defer timer.Stop()
-	nextStep := time.Since(w.started) + MaxTailAge/steps
-	for {
-		pause, goOn := w.pause(nextStep)
-		if !goOn {
-			return
+// RestoreBuffer buffers the end of a recovered segment, which its file lacks.
+func (w *Writer) RestoreBuffer(tails *TailWriter, owner TailOwner, rest *journal.UnwrittenError) error {
+	g := w.segment
+	if _, err := g.Open(); err != nil {
+		return err
+	}
+	g.Unsynced = true
+	g.writtenTo.Store(rest.Position)
+	w.OpenBuffer(tails, owner, rest.Position).Restore(rest.Position, rest.Batches)
+	return nil
+}
+
+// Write puts batches into the file at the end of the log, which stays where it is until Publish.
+// The buffer must be drained. After an error, call TakeBack.
+func (w *Writer) Write(f vfs.File, batches []byte, at int64) error {
+	end := &w.segment.end
+	if end.unsure {
+		if err := end.checkLength(f, at); err != nil {
+			return err
 		}
-		timer.Reset(pause)
-		select {
-		case <-timer.C:
-		case <-w.wake:
-		}
-		w.writeUrgent()
-		early := 0
-		if now := time.Since(w.started); now >= nextStep {
-			nextStep = now + MaxTailAge/steps
-			early = w.Logs() / steps
-		}
-		if w.all.Swap(false) {
-			early = w.Logs()
-		}
-		w.writeQueued(early)
+	}
+	if end.witness.Load() == 0 {
+		end.witness.Store(at + magicAt)
+	}
+	_, err := f.WriteAt(batches, at)
+	return err
+}
+
+// TakeBack removes what a failed write has left. If that fails too, the next write goes to the same
+// place, and the roll or a recovery cuts the rest. IsShortened of the result means that the log has
+// lost batches and needs a recovery.
+func (w *Writer) TakeBack(f vfs.File, size int64, cause error) error {
+	if IsShortened(cause) {
+		return cause
+	}
+	w.segment.end.unsure = true
+	return errors.Join(cause, w.segment.end.cut(f, size))
+}
+
+// BytesSinceIndex is how much the segment has grown since its last index entry.
+func (w *Writer) BytesSinceIndex() int64 { return w.bytesSinceIndex }
+
+// AddBatch notes a batch that was written or buffered at a position. Call Load first.
+func (w *Writer) AddBatch(v batch.View, at int64, withIndexEntry bool) {
+	g, timestampMs := w.segment, v.MaxTimestamp()
+	if g.FirstTimestampMs == UnknownTimestamp && at == 0 {
+		g.FirstTimestampMs = timestampMs
+	}
+	if timestampMs > g.MaxTimestampMs {
+		g.MaxTimestampMs, g.MaxTimestampAt = timestampMs, v.LastOffset()
+	}
+	if IsUntimed(v) {
+		g.Age.AllTimed, g.Age.SomeUntimed = false, true
+	}
+	if withIndexEntry {
+		entries, last := g.Index.Writable(), relative(v.LastOffset(), g.BaseOffset)
+		entries.Offsets.Append(index.OffsetEntry{RelativeOffset: last, Position: int32(at)})
+		index.AppendTime(entries, g.MaxTimestampMs, g.MaxTimestampAt, g.BaseOffset)
+		w.bytesSinceIndex = 0
+	}
+	w.bytesSinceIndex += int64(len(v))
+	recent := g.recent.Load()
+	if recent == nil {
+		recent = new(index.Recent) // an idle partition has none
+		g.recent.Store(recent)
+	}
+	recent.Add(relative(v.BaseOffset(), g.BaseOffset), at)
+}
+
+// Publish moves the end of the segment behind the added batches.
+func (w *Writer) Publish(endOffset, sizeBytes, nowMs int64) {
+	g := w.segment
+	g.Unsynced, g.Age.AppendedMs = true, nowMs
+	g.EndOffset.Store(endOffset)
+	g.SizeBytes.Store(sizeBytes)
+}
+
+// CompleteTimeIndex adds the largest timestamp to the time index, if both are loaded.
+func (w *Writer) CompleteTimeIndex() {
+	g := w.segment
+	if entries := g.Index.Writable(); entries != nil && g.MaxTimestampMs > UnknownTimestamp {
+		index.AppendTime(entries, g.MaxTimestampMs, g.MaxTimestampAt, g.BaseOffset)
 	}
 }
 
-// pause returns how long the goroutine may sleep, or that it ends.
-func (w *TailWriter) pause(nextStep time.Duration) (d time.Duration, goOn bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	switch {
-	case len(w.urgent) > 0 && !w.stopped:
-		return 0, true
-	case w.first == nil || w.stopped:
-		w.running = false
-		return 0, false
-	case w.queued < steps:
-		nextStep = max(nextStep, w.first.due)
-	}
-	return nextStep - time.Since(w.started), true
-}
+// Fate says what becomes of the segment that a roll seals.
+type Fate uint8
 
-// writeUrgent writes the buffers that have flushBytes.
-func (w *TailWriter) writeUrgent() {
-	w.mu.Lock()
-	w.batch, w.urgent = w.urgent, w.batch
-	w.mu.Unlock()
-	w.flushes.Run(len(w.batch), w.workers(len(w.batch)))
-	w.endBatch()
-}
+// The fates of a segment.
+const (
+	Keep    Fate = iota // its file is completed first
+	Discard             // the caller deletes it as it is
+)
 
-func (w *TailWriter) flush(i int) {
-	b := w.batch[i]
-	b.flushForWriter()
-	b.urgent.Store(false)
-}
-
-// writeQueued visits the first buffers: early ones in any case, and then those that are due or
-// whose memory is needed. It passes through the queue at most once.
-func (w *TailWriter) writeQueued(early int) {
-	short := w.short.Swap(false)
-	for left := w.Logs(); left > 0; {
-		w.evicts = short && w.Memory.UsedBytes() > w.Memory.LimitBytes()/2
-		w.takeBatch(left, early)
-		count := len(w.batch)
-		if count == 0 {
-			return
-		}
-		w.visits.Run(count, w.workers(count/visitsPerWorker))
-		w.endBatch()
-		left, early = left-count, early-count
-	}
-}
-
-// takeBatch dequeues at most so many buffers. An eviction takes no more than bring the memory back
-// to half of the share.
-func (w *TailWriter) takeBatch(limit, early int) {
-	excessBytes := w.Memory.UsedBytes() - w.Memory.LimitBytes()/2
-	for len(w.batch) < limit && (!w.evicts || excessBytes > 0) {
-		b := w.dequeue(w.evicts || len(w.batch) < early)
-		if b == nil {
-			return
-		}
-		w.batch = append(w.batch, b)
-		if w.evicts {
-			excessBytes -= b.chunkBytes()
+// Roll seals the segment and continues with next, which is empty. It uses up the spare, which may be
+// nil. After an error the Writer stays with its segment. Call Load first.
+//
+// The new file gets its name at once. A record that was acknowledged with acks=1 must outlive the
+// process, and a start removes spares.
+func (w *Writer) Roll(next *Segment, spare *Spare, fate Fate) error {
+	old, env := w.segment, w.segment.env
+	if fate == Keep {
+		if err := old.end.complete(); err != nil {
+			env.DropSpare(spare)
+			return err
 		}
 	}
-}
-
-func (w *TailWriter) visit(i int) { w.batch[i].visit(w.evicts) }
-
-// workers is how many goroutines write at a time, if there is work for so many.
-func (w *TailWriter) workers(wanted int) int {
-	if w.Network {
-		return networkWrites
+	name := next.Path(layout.LogSuffix)
+	f, err := env.createLog(name, spare)
+	if errno, ok := errors.AsType[unix.Errno](err); ok && env.network && fate == Keep {
+		// The name may exist all the same. A recovery would then end the old segment here, so that
+		// must take no more appends.
+		if _, statErr := env.fs.Stat(name); !errors.Is(statErr, fs.ErrNotExist) {
+			old.shareError(fmt.Errorf("creation of the next segment: %w", errno))
+			old.end.unsure = true // which keeps them out of the buffer
+			old.Unsynced = true   // so that the next sync takes the log offline
+		}
 	}
-	return min(wanted, runtime.GOMAXPROCS(0))
+	if err != nil {
+		return err
+	}
+	w.CompleteTimeIndex()
+	next.SetFile(f)
+	old.Sealed.Store(true)
+	*w = NewWriter(next, 0)
+	return nil
 }
 
-func (w *TailWriter) endBatch() {
-	clear(w.batch)
-	w.batch = w.batch[:0]
+// Spare is the file of the next segment, made ahead so that all that a roll does to the file system under the partition's lock is a
+// rename.
+type Spare struct {
+	file vfs.File
+	name string
+}
+
+// MakeSpare makes one; nil: it can't, and the roll will find out why.
+func (e *Env) MakeSpare(name string) *Spare {
+	f, err := e.fs.OpenFile(name, vfs.Create|vfs.Truncate)
+	if err != nil {
+		return nil
+	}
+	return &Spare{f, name}
+}
+
+// DropSpare closes and removes a file that no segment needs. s may be nil.
+func (e *Env) DropSpare(s *Spare) {
+	if s == nil {
+		return
+	}
+	err := s.file.Close()
+	if removeErr := e.fs.Remove(s.name); !errors.Is(removeErr, fs.ErrNotExist) {
+		err = errors.Join(err, removeErr)
+	}
+	if err != nil {
+		e.logger.Debug("spare file not removed; retrying at the next start", "file", s.name, "error", err)
+	}
+}
+
+// createLog makes an empty .log file, out of the spare if there is one.
+func (e *Env) createLog(name string, s *Spare) (vfs.File, error) {
+	if s == nil {
+		return e.fs.OpenFile(name, vfs.Create|vfs.Truncate)
+	}
+	if err := e.fs.Rename(s.name, name); err != nil {
+		return nil, errors.Join(err, s.file.Close())
+	}
+	return s.file, nil
 }

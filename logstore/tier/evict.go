@@ -77,7 +77,7 @@ func entryFor(l *partition.Log, g *segment.Segment,
 		return archived, nil, errDiffers(g)
 	}
 	archived.ModifiedMs = l.Reader().LastAppendMs(g)
-	aborted, err := g.AbortedTxns()
+	aborted, err := g.Txns.Entries()
 	return archived, aborted, err
 }
 
@@ -100,7 +100,7 @@ func (e *Evictor) record(segments []*segment.Segment, file *remotelog.File) erro
 	if vfs.IsFull(err) { // eviction is what frees space, so it must not depend on any
 		e.evictions.FreeSpace()
 		for _, g := range segments {
-			if err := g.RemoveIndexFiles(); err != nil {
+			if err := g.Index.RemoveFiles(); err != nil {
 				return err
 			}
 		}

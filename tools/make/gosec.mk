@@ -29,7 +29,7 @@ GOSEC_ALLOW += G204:cmd/kaas/bench.go G702:cmd/kaas/bench.go
 # gomponents has escaped the page, and the index is checked on the line before.
 GOSEC_ALLOW += G705:console/transfer.go G602:cmd/kaas/kafkaimport/kraft/records.go
 # The cancel functions are kept in a struct.
-GOSEC_ALLOW += G118:coord/shard.go G118:logstore/partition/healer.go
+GOSEC_ALLOW += G118:coord/shard.go G118:logstore/partition/retrier.go
 # A download outlives the caller that began it, because others wait for it too.
 GOSEC_ALLOW += G118:registry/serde/registry.go
 # Names of keys and messages that look like credentials.

@@ -41,7 +41,7 @@ var (
 		`\bsegments\.(publish|(list|active|sizeBytes)\.(Store|Swap|CompareAndSwap|Add))$`)
 	// listEdit matches the calls of those methods, which only listEditors may make.
 	listEdit    = regexp.MustCompile(`\bsegments\.(replace|add|dropPrefix|reset|closeIdle)$`)
-	listEditors = regexp.MustCompile(`^(Edit|Locked)\.|^Log\.(rollTo|install|Close)$`)
+	listEditors = regexp.MustCompile(`^(Edit|Locked)\.|^(Log\.roll|Log\.Close|State\.install)$`)
 )
 
 // listChanges returns the places that change a segment list without the right to.

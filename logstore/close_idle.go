@@ -6,25 +6,24 @@ import (
 	"kaas/logstore/segment"
 )
 
-// letGo closes the files of sealed segments that were not read since the last call, and if that leaves less than a fourth of the
-// limit free, of others that nobody is reading. The janitor does it, or a reader that it does not keep up with, who holds no lock.
-func (s *Store) letGo() {
+// closeIdle closes the files of sealed segments that were not read since the last call, and if that leaves less than a fourth of the
+// limit free, of others that nobody is reading. The janitor calls it. So does a reader that holds no lock, when the janitor is behind.
+func (s *Store) closeIdle() {
 	defer contain.Fatal()
-	s.lettingGo.Lock()
-	defer s.lettingGo.Unlock()
+	s.closeIdleMu.Lock()
+	defer s.closeIdleMu.Unlock()
 	all := s.All()
-	s.segments.SweepMaps(len(all), func(i int) *segment.List { return all[i].Segments() })
+	s.segments.Cache.SweepMaps(len(all), func(i int) *segment.List { return all[i].Segments() })
 	for _, p := range all {
 		p.Files().CloseIdle(false)
 	}
 	for _, p := range all {
-		if s.segments.Enough() {
+		if s.segments.Cache.Enough() {
 			break
 		}
 		p.Files().CloseIdle(true)
 	}
-	s.segments.Settled()
-	s.segments.SweepAfter(sweepAllowance(len(all)))
+	s.segments.Cache.Swept(sweepAllowance(len(all)))
 }
 
 // sweepAllowance is how many segments may be opened, or be left open, without another sweep.

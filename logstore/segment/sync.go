@@ -1,8 +1,56 @@
 package segment
 
-import "os"
+import (
+	"os"
+
+	"kaas/internal/vfs"
+)
 
 var pageBytes = int64(os.Getpagesize())
+
+// Sync makes the .log, with what is buffered, and the transaction index durable. The caller holds a
+// reference.
+func (g *Segment) Sync() error {
+	var f vfs.File
+	var err error
+	if opened := g.cached.file.Load(); opened != nil { // not by Open: a sync is no reason to keep the file open
+		f = opened.File
+	} else if f, err = g.Open(); err != nil {
+		return err
+	}
+	size := g.SizeBytes.Load()
+	if err := g.Flush(); err != nil {
+		return err
+	}
+	g.end.unsynced.Store(false)
+	if err := f.Datasync(); err != nil {
+		return err
+	}
+	if err := g.Buffer().Err(); err != nil {
+		return err
+	}
+	g.writtenTo.Store(size)
+	if err := g.end.check(f, size); err != nil {
+		return err
+	}
+	return g.Txns.Sync()
+}
+
+// SyncEnd lets the file end where the log does, and makes that and the transaction index durable.
+// synced says that the batches are durable already; otherwise their sync will cover the end too. It
+// must not be repeated after an error, because a failed sync loses pages. The caller holds a
+// reference, and nobody else appends or syncs.
+func (g *Segment) SyncEnd(synced bool) error {
+	if err := g.Preallocated.Free(); err != nil {
+		return err
+	}
+	if synced && g.end.unsynced.Swap(false) {
+		if err := g.cached.file.Load().Datasync(); err != nil {
+			return err
+		}
+	}
+	return g.Txns.Sync()
+}
 
 // UnwrittenBytes is how much of the log has been neither synced nor sent by WriteOut.
 func (g *Segment) UnwrittenBytes() int64 {
@@ -50,8 +98,8 @@ func (g *Segment) SyncWritten() error {
 	if err := f.SyncWritten(); err != nil {
 		return err
 	}
-	if err := g.checkTail(f, g.writtenTo.Load()); err != nil {
+	if err := g.end.check(f, g.writtenTo.Load()); err != nil {
 		return err
 	}
-	return g.SyncTxnIndex()
+	return g.Txns.Sync()
 }

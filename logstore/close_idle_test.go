@@ -86,7 +86,7 @@ func withFewDescriptors(t *testing.T) {
 	most := int64(0)
 	look := func(when string) {
 		t.Helper()
-		open := h.s.segments.OpenFiles()
+		open := h.s.segments.Cache.OpenFiles()
 		if most = max(most, open); open > limit*3/2 {
 			t.Errorf("%s: %d logs are open, the limit is %d", when, open, limit)
 		}
@@ -134,7 +134,7 @@ func withFewDescriptors(t *testing.T) {
 	p = h.partition("t", config)
 	readAll("after a clean stop", 0)
 	for range 3 {
-		h.s.letGo()
+		h.s.closeIdle()
 	}
 	if got := string(content(t, &pinned)); got != before {
 		t.Error("a slice that outlived its store changed")
@@ -169,22 +169,22 @@ func withFewDescriptors(t *testing.T) {
 	t.Logf("%d segments with at most %d descriptors for logs, limit %d of %d", segments, most, limit, rlimit.Cur)
 }
 
-// TestLetGoBesideCompaction: who plans a round, or begins one, opens a file, and meanwhile all that nobody reads is let go of. The lag
+// TestCloseIdleBesideCompaction: who plans a round, or begins one, opens a file, and meanwhile all that nobody reads is let go of. The lag
 // holds for segments that gave way as for others, and the round needs no second try.
-func TestLetGoBesideCompaction(t *testing.T) {
+func TestCloseIdleBesideCompaction(t *testing.T) {
 	t.Parallel()
 	var armed atomic.Bool
 	var h *harness
-	letGo := func() {
-		h.s.segments.LimitFiles(1)
-		h.s.letGo()
-		h.s.segments.LimitFiles(limits.OpenFiles)
+	closeIdle := func() {
+		h.s.segments.Cache.LimitFiles(1)
+		h.s.closeIdle()
+		h.s.segments.Cache.LimitFiles(limits.OpenFiles)
 	}
 	h = start(t, func(o *Options) {
 		o.Cleaner = byHand
 		o.FS = &vfs.Faulty{FS: vfs.OS, Before: func(op vfs.Op) error {
 			if op.Kind == vfs.OpOpen && strings.Contains(op.Name, "/t-0/") && armed.Swap(false) {
-				letGo()
+				closeIdle()
 			}
 			return nil
 		}}
@@ -221,7 +221,7 @@ func TestLetGoBesideCompaction(t *testing.T) {
 		t.Errorf("armed %v, %+v %v: what lies behind offset %d may not be touched yet", armed.Load(), plan, ok, second)
 	}
 	h.partition("t", config(0), func(c *Config) { c.SegmentBytes = 1 << 20 })
-	letGo()
+	closeIdle()
 	if got := values(t, p, second, ReadUncommitted); len(got) != int(20-second) { // opens them again, but for those of the first segment
 		t.Fatalf("read %v", got)
 	}

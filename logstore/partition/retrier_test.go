@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// TestTries: after which pauses, until when, and again for a key that failed anew while it ran.
+// TestTries: after which pauses, until when, and again for a key that failed again while it ran.
 func TestTries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		var atMs []int64
-		ill := true
+		failed := true
 		h := NewRetrier(10, 40, func(string) (again bool) {
 			atMs = append(atMs, time.Since(begun).Milliseconds())
 			return len(atMs) < 5
 		}, func(string) bool {
-			defer func() { ill = false }()
-			return ill
+			defer func() { failed = false }()
+			return failed
 		})
 		h.Add("a")
 		h.Add("a")
 		<-time.After(time.Second)
 		synctest.Wait()
-		want := []int64{10, 30, 70, 110, 150, 160} // the last one since it is ill anew
+		want := []int64{10, 30, 70, 110, 150, 160} // the last one since it has failed again
 		if len(atMs) != len(want) {
 			t.Fatalf("tried at %v ms, want %v", atMs, want)
 		}

@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"kaas/internal/vfs"
 	"kaas/logstore/index"
@@ -62,15 +61,4 @@ func (g *Segment) lastHeaderFrom(f vfs.File, from int64) (uint32, error) {
 			return remotelog.HeaderSum(v), nil
 		}
 	}
-}
-
-// RemoveIndexFiles frees the space of a sealed segment's offset and time indexes. If the segment stays,
-// they are rebuilt when they are needed. The caller keeps the segment in its partition's list.
-func (g *Segment) RemoveIndexFiles() error {
-	for _, suffix := range []string{layout.IndexSuffix, layout.TimeIndexSuffix} {
-		if err := g.env.fs.Remove(g.Path(suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
 }

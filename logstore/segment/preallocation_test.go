@@ -23,7 +23,7 @@ const (
 func growing(t *testing.T, fsys vfs.FS, dir string) (*Env, *Segment, vfs.File) {
 	t.Helper()
 	env := NewEnv(fsys, slog.New(slog.DiscardHandler), time.Now, new(LookupCounters))
-	env.ahead.wanted = make(chan wantedAhead, 1)
+	env.allocator.wanted = make(chan allocation, 1)
 	g := NewActive(env, dir, 0, 1)
 	f, err := fsys.OpenFile(g.Path(layout.LogSuffix), vfs.Create)
 	if err != nil {
@@ -48,6 +48,7 @@ func (s sized) Usage(string) (totalBytes, usableBytes int64, err error) {
 func TestWhoGetsSpaceAhead(t *testing.T) {
 	t.Parallel()
 	env, g, _ := growing(t, vfs.NewMem(), "/")
+	writer := NewWriter(g, 0)
 	for _, step := range []struct {
 		sizeBytes, nowMs int64
 		wantTo, wantAt   int64 // what is asked for, 0: nothing, and when to look again
@@ -62,29 +63,29 @@ func TestWhoGetsSpaceAhead(t *testing.T) {
 		{90 * mib, 20_100, 106 * mib, 98 * mib},
 	} {
 		g.SizeBytes.Store(step.sizeBytes)
-		g.AskAhead(step.sizeBytes, step.nowMs)
+		writer.Preallocate(step.sizeBytes, step.nowMs)
 		to := int64(0)
 		select {
-		case w := <-env.ahead.wanted:
+		case w := <-env.allocator.wanted:
 			to = w.to
 			w.segment.Release()
 		default:
 		}
-		if to != step.wantTo || g.AheadAt != step.wantAt {
-			t.Errorf("%d bytes at %d ms: asked for space up to %d, look again at %d; want %d and %d", step.sizeBytes, step.nowMs, to, g.AheadAt, step.wantTo, step.wantAt)
+		if to != step.wantTo || writer.preallocateAt != step.wantAt {
+			t.Errorf("%d bytes at %d ms: asked for space up to %d, look again at %d; want %d and %d", step.sizeBytes, step.nowMs, to, writer.preallocateAt, step.wantTo, step.wantAt)
 		}
 	}
-	g.AskAhead(100*mib, 20_101)
-	if g.AskAhead(101*mib, 20_102); g.AheadAt != 102*mib {
-		t.Errorf("with nobody who takes from the queue: look again at %d, want %d", g.AheadAt, 102*mib)
+	writer.Preallocate(100*mib, 20_101)
+	if writer.Preallocate(101*mib, 20_102); writer.preallocateAt != 102*mib {
+		t.Errorf("with nobody who takes from the queue: look again at %d, want %d", writer.preallocateAt, 102*mib)
 	}
-	w := <-env.ahead.wanted
-	if err := w.segment.allocate(w.to); !errors.Is(err, unix.EOPNOTSUPP) {
+	w := <-env.allocator.wanted
+	if err := w.segment.Preallocated.allocate(w.to); !errors.Is(err, unix.EOPNOTSUPP) {
 		t.Errorf("memory: %v", err)
 	}
 	w.segment.Release()
-	if g.AskAhead(110*mib, 20_103); g.AheadAt != math.MaxInt64 {
-		t.Errorf("a file system that can't allocate is asked again at %d", g.AheadAt)
+	if writer.Preallocate(110*mib, 20_103); writer.preallocateAt != math.MaxInt64 {
+		t.Errorf("a file system that can't allocate is asked again at %d", writer.preallocateAt)
 	}
 	if n := g.refs.Load(); n != 1 {
 		t.Errorf("%d references are left", n)
@@ -111,7 +112,7 @@ func TestSpaceAhead(t *testing.T) {
 			t.Errorf("%s: size %d, %d allocated, %d counted; want %d, %d and %d", when, got, allocated, held, size, wantAllocated, wantHeld)
 		}
 	}
-	err := g.allocate(size + 2*mib)
+	err := g.Preallocated.allocate(size + 2*mib)
 	if errors.Is(err, unix.EOPNOTSUPP) {
 		t.Skip("not on this file system:", err)
 	}
@@ -120,23 +121,23 @@ func TestSpaceAhead(t *testing.T) {
 	}
 	check("allocated", 2*mib, 2*mib)
 	for _, to := range []int64{size + mib, size + 2*mib, size} { // late requests
-		if err := g.allocate(to); err != nil {
+		if err := g.Preallocated.allocate(to); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := g.allocate(size + 5*mib); err != nil {
+	if err := g.Preallocated.allocate(size + 5*mib); err != nil {
 		t.Fatal(err)
 	}
 	check("more", 5*mib, 5*mib)
-	if err := g.allocate(size + limits.AllocatedBytes + mib); err != nil {
+	if err := g.Preallocated.allocate(size + limits.AllocatedBytes + mib); err != nil {
 		t.Fatal(err)
 	}
 	check("beyond the bound of all", 5*mib, 5*mib)
-	if err := g.FreeAhead(); err != nil {
+	if err := g.Preallocated.Free(); err != nil {
 		t.Fatal(err)
 	}
 	check("freed", 0, 0)
-	if err := g.allocate(size + mib); err != nil {
+	if err := g.Preallocated.allocate(size + mib); err != nil {
 		t.Fatal(err)
 	}
 	check("sealed", 0, 0)
@@ -158,7 +159,7 @@ func TestNoSpaceAheadOnAFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.SizeBytes.Store(mib)
-		if err := g.allocate(2 * mib); errors.Is(err, unix.EOPNOTSUPP) {
+		if err := g.Preallocated.allocate(2 * mib); errors.Is(err, unix.EOPNOTSUPP) {
 			t.Skip("not on this file system:", err)
 		} else if err != nil {
 			t.Fatal(err)
@@ -173,6 +174,7 @@ func TestNoSpaceAheadOnAFullDisk(t *testing.T) {
 func TestGiveBackAhead(t *testing.T) {
 	t.Parallel()
 	env, g, f := growing(t, sized{vfs.OS, 100 * gib, 50 * gib}, t.TempDir())
+	writer := NewWriter(g, 0)
 	for i, step := range []struct {
 		size     int64
 		anyway   bool
@@ -187,17 +189,17 @@ func TestGiveBackAhead(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.SizeBytes.Store(step.size)
-		if step.size != g.restedAt {
-			if err := g.allocate(step.size + 2*mib); errors.Is(err, unix.EOPNOTSUPP) {
+		if step.size != writer.idleBytes {
+			if err := g.Preallocated.allocate(step.size + 2*mib); errors.Is(err, unix.EOPNOTSUPP) {
 				t.Skip("not on this file system:", err)
 			} else if err != nil {
 				t.Fatal(err)
 			}
 		}
 		if step.anyway {
-			g.restedAt = -1 // it has grown
+			writer.idleBytes = -1 // it has grown
 		}
-		if err := g.GiveBackAhead(step.anyway); err != nil {
+		if err := writer.FreePreallocated(step.anyway); err != nil {
 			t.Fatal(err)
 		}
 		got, err := f.Size()
@@ -208,8 +210,8 @@ func TestGiveBackAhead(t *testing.T) {
 		if held := env.AheadBytes(); held != step.wantHeld || allocated/mib != step.wantHeld/mib || got != step.size {
 			t.Errorf("step %d: %d counted, %d allocated, size %d; want %d and size %d", i, held, allocated, got, step.wantHeld, step.size)
 		}
-		if g.AheadAt > step.size+mib && step.wantHeld == 0 {
-			t.Errorf("step %d: looked at again at %d", i, g.AheadAt)
+		if writer.preallocateAt > step.size+mib && step.wantHeld == 0 {
+			t.Errorf("step %d: looked at again at %d", i, writer.preallocateAt)
 		}
 	}
 }

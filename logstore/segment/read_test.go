@@ -3,9 +3,9 @@ package segment
 import "testing"
 
 // A size is told only of the offset that it was found for, whichever others share its word or its low bits.
-func TestMisfits(t *testing.T) {
+func TestOversizedBatches(t *testing.T) {
 	t.Parallel()
-	var m misfits
+	var m oversizedBatches
 	if m.exceeds(0, -1) {
 		t.Error("the zero value knows a batch")
 	}

@@ -19,7 +19,7 @@ import (
 // sparseSegments returns active segments of zeros, whose mappings may take limitBytes.
 func sparseSegments(t *testing.T, count, sizeBytes, limitBytes int64) (*Env, *List) {
 	env := NewEnv(vfs.OS, slog.New(slog.DiscardHandler), time.Now, new(LookupCounters))
-	env.CountMapsIn(budget.NewShare("", limitBytes))
+	env.Cache.CountMapsIn(budget.NewShare("", limitBytes))
 	dir, list := testutil.MemoryDir(t), new(List)
 	for i := range count {
 		g := NewActive(env, dir, i, 1)
@@ -34,9 +34,9 @@ func sparseSegments(t *testing.T, count, sizeBytes, limitBytes int64) (*Env, *Li
 		for _, g := range list.All {
 			g.Release()
 		}
-		env.Bury()
-		if used := env.mapMemory.UsedBytes(); used != 0 || env.MapsInUse() != 0 {
-			t.Errorf("%d bytes and %d maps are left", used, env.MapsInUse())
+		env.Cache.RemoveObsolete()
+		if used := env.Cache.mapMemory.UsedBytes(); used != 0 || env.Cache.MapsInUse() != 0 {
+			t.Errorf("%d bytes and %d maps are left", used, env.Cache.MapsInUse())
 		}
 	})
 	return env, list
@@ -51,8 +51,8 @@ func touchMapped(g *Segment, at int64) bool {
 }
 
 func sweepNow(env *Env, list *List) {
-	env.unmapAtMs.Store(0)
-	env.SweepMaps(1, func(int) *List { return list })
+	env.Cache.unmapAtMs.Store(0)
+	env.Cache.SweepMaps(1, func(int) *List { return list })
 }
 
 func kernelTableBytes(t *testing.T) int64 {
@@ -86,7 +86,7 @@ func TestPageTablesAreCountedAndBounded(t *testing.T) {
 					fits = touchMapped(g, at) && fits
 				}
 			}
-			taken, counted := kernelTableBytes(t)-before, env.mapMemory.UsedBytes()
+			taken, counted := kernelTableBytes(t)-before, env.Cache.mapMemory.UsedBytes()
 			if fits != c.fits || taken > counted+runtimeBytes || counted > limitBytes+tableBytes {
 				t.Fatalf("the kernel took %d bytes, %d are counted, all mapped: %v", taken, counted, fits)
 			}
@@ -108,14 +108,14 @@ func TestPageTablesAreCountedAndBounded(t *testing.T) {
 func TestSweepSparesReaders(t *testing.T) {
 	t.Parallel()
 	env, list := sparseSegments(t, 2, 5000, 100*tableBytes)
-	env.mapMemory.Take(80 * tableBytes)
-	defer env.mapMemory.Release(80 * tableBytes)
+	env.Cache.mapMemory.Take(80 * tableBytes)
+	defer env.Cache.mapMemory.Release(80 * tableBytes)
 
 	pinned := list.All[0]
 	pinned.Acquire()
 	defer pinned.Release()
 	mem := pinned.mmap(0, 1, 1<<30)
-	if len(env.Crowded()) == 0 {
+	if len(env.Cache.Crowded()) == 0 {
 		t.Error("nobody asked for a sweep")
 	}
 	var done atomic.Bool
@@ -135,7 +135,7 @@ func TestSweepSparesReaders(t *testing.T) {
 	sweeper.Wait()
 
 	touchMapped(list.All[1], 0)
-	if list.All[1].detachIdleMap(func() bool { return false }) != nil {
+	if env.Cache.detachIdleMap(list.All[1], func() bool { return false }) != nil {
 		t.Error("the last reference to a segment that has left its list is a reader's")
 	}
 }
