@@ -105,13 +105,17 @@ func (p *pool) roomOf(s *Share) int64 {
 	return min(p.stateBytes-claimedBytes, p.heapBytes-heldBytes)
 }
 
-// yieldToKernel lowers the minimum of a share of work, by at most a half, while the kernel has the
-// memory that it was planned in. Thousands of full sockets leave nothing else that can give way.
+// yieldToKernel lowers the minimum of a share of work while full sockets have the memory that it was
+// planned in. It keeps three quarters, because only that work empties them.
 func (p *pool) yieldToKernel(s *Share) {
 	planned := s.PlannedBytes()
 	lackingBytes := max(planned-p.roomOf(s), 0)
-	s.minimumBytes.Store(planned - min(lackingBytes, p.kernelLoanBytes(), planned/2))
+	excessBytes := max(p.socketBytes()-p.sockets.PlannedBytes(), 0)
+	s.minimumBytes.Store(planned - min(lackingBytes, excessBytes, planned/4))
 }
+
+// socketBytes is what the buffers of sockets were last measured to hold.
+func (p *pool) socketBytes() int64 { return max(p.sockets.UsedBytes(), p.chargedSocketBytes.Load()) }
 
 // awaitedBytes is what the share's work may take at any moment, whatever others have borrowed.
 func (s *Share) awaitedBytes() int64 {
@@ -292,8 +296,7 @@ func (p *pool) kernelEstimateBytes() int64 {
 	objects := p.resources.UsedBytes()/4*7 + connections/4*3
 	// The buffers of many sockets fill faster than the heap can shrink, so they count in advance.
 	expected := min(2*connections, p.sockets.PlannedBytes()/2*3)
-	buffers := max(expected, p.sockets.UsedBytes(), p.chargedSocketBytes.Load())
-	return objects + buffers
+	return objects + max(expected, p.socketBytes())
 }
 
 // KernelLoanBytes returns by how much the heap's target must fall to leave the kernel its memory.

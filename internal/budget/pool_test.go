@@ -137,14 +137,13 @@ func TestRequestsYieldToFullSockets(t *testing.T) {
 	planned := b.Requests.PlannedBytes()
 	b.SetChargedSocketBytes(70 << 20)
 	b.Reclaim()
-	if got := b.Requests.LimitBytes(); got != planned-planned/2 {
+	if got := b.Requests.LimitBytes(); got != planned-planned/4 {
 		t.Errorf("beside full sockets, requests have %d bytes of the planned %d", got, planned)
 	}
 	b.SetChargedSocketBytes(0)
-	b.Connections.Release(b.Connections.UsedBytes())
 	b.Reclaim()
 	if got := b.Requests.MinimumBytes(); got != planned {
-		t.Errorf("afterwards their minimum is %d bytes", got)
+		t.Errorf("beside empty sockets, their minimum is %d bytes", got)
 	}
 }
 
