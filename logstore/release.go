@@ -96,7 +96,7 @@ func (p *Partition) prepareRelease() error {
 // a start would write them over it. Its files are synced.
 func (p *Partition) leaveJournal() error {
 	d := p.logDir()
-	for deadline := time.Now().Add(releaseJournalWait); ; <-time.After(releaseJournalPause) {
+	for deadline := time.Now().Add(releaseJournalWait); ; time.Sleep(releaseJournalPause) {
 		err := p.store.transfers.forgets.Do(d, p.Commits(), func(members []*commit.Member) error {
 			return d.Commits.Forget(commit.AllSegments, members...)
 		})

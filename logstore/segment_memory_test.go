@@ -282,7 +282,7 @@ func TestLongStartLogsItsProgress(t *testing.T) {
 		var logs logBuffer
 		progress := logStartProgress(slog.New(slog.NewTextHandler(&logs, nil)), "/data", 50)
 		progress.opened.Add(7)
-		<-time.After(2*startProgressInterval + time.Second)
+		time.Sleep(2*startProgressInterval + time.Second)
 		progress.stop()
 		if strings.Count(logs.String(), "opened=7 partitions=50") != 2 {
 			t.Error(logs.String())

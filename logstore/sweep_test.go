@@ -48,7 +48,7 @@ func releaseSlices(held []Slice) {
 
 // passSeconds advances the clock of a synctest bubble, and waits for the sweeps of that time.
 func passSeconds(seconds time.Duration) {
-	<-time.After(seconds * time.Second)
+	time.Sleep(seconds * time.Second)
 	synctest.Wait()
 }
 

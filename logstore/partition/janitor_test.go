@@ -49,7 +49,7 @@ func TestJanitorTasks(t *testing.T) {
 		j.Sealed(1)
 		j.Start()
 		at := func(ms int64) {
-			<-time.After(time.Duration(ms-upMs()) * time.Millisecond)
+			time.Sleep(time.Duration(ms-upMs()) * time.Millisecond)
 			synctest.Wait()
 		}
 		g := segment.New(env, "/d", 0)

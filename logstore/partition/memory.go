@@ -75,7 +75,7 @@ func NewMemory(b *budget.Budget, clock *Clock) *Memory {
 // TrimProducers packs and forgets idle producers until they fit their share.
 func (m *Memory) TrimProducers() {
 	for try := 0; try < trimTries && !m.Producers.Trim(); try++ {
-		<-time.After(time.Millisecond)
+		time.Sleep(time.Millisecond)
 	}
 }
 

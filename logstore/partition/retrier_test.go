@@ -22,7 +22,7 @@ func TestTries(t *testing.T) {
 		})
 		h.Add("a")
 		h.Add("a")
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		synctest.Wait()
 		want := []int64{10, 30, 70, 110, 150, 160} // the last one since it has failed again
 		if len(atMs) != len(want) {
@@ -36,7 +36,7 @@ func TestTries(t *testing.T) {
 		h.Stop()
 		h.Wait()
 		h.Add("b")
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		if len(atMs) != len(want) {
 			t.Error("a try after the stop")
 		}

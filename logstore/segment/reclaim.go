@@ -235,7 +235,7 @@ func (l *lane) cutGently(f vfs.File, size, to int64) error {
 			return err
 		}
 		if l.owed += reclaimRestFactor * time.Since(began); l.owed >= reclaimMinRest {
-			<-time.After(min(l.owed, reclaimMaxRest))
+			time.Sleep(min(l.owed, reclaimMaxRest))
 			l.owed = 0
 		}
 	}

@@ -55,7 +55,7 @@ func inFakeTime(t *testing.T, test func(t *testing.T)) {
 }
 
 func pass(d time.Duration) {
-	<-time.After(d)
+	time.Sleep(d)
 	synctest.Wait()
 }
 
