@@ -119,7 +119,7 @@ func (s *Store) Adopt(logDir string, l Lead, c Config) (*Partition, error) {
 // admit renames a directory from incoming into place and opens it. Caller: exclusive.
 func (s *Store) admit(d *logDir, l Lead, c Config) (*Partition, error) {
 	key, from := l.key(), IncomingPath(d.path, l)
-	defer s.transfers.incoming.Lock(from)()
+	defer s.transfers.incoming.Acquire(from)()
 	names := vfs.Volume{FS: s.fs, Local: !d.staleNames}
 	if there, err := names.Exists(from); err != nil {
 		return nil, l.storageError(err)
@@ -193,7 +193,7 @@ func (s *Store) PruneIncoming(obsolete func(topicID [16]byte, partition, leaderE
 
 // removeIncoming renames first, so that a crash leaves no partial copy under a valid name.
 func (s *Store) removeIncoming(path string) error {
-	defer s.transfers.incoming.Lock(path)()
+	defer s.transfers.incoming.Acquire(path)()
 	temporary := path + layout.TemporarySuffix
 	if err := s.fs.RemoveAll(temporary); err != nil {
 		return err

@@ -9,8 +9,8 @@ type keyedMutex[K comparable] struct {
 	busy map[K]chan struct{} // closed when the key is unlocked
 }
 
-// Lock locks a key, and returns the function that unlocks it.
-func (t *keyedMutex[K]) Lock(key K) (unlock func()) {
+// Acquire locks a key, and returns the function that unlocks it.
+func (t *keyedMutex[K]) Acquire(key K) (unlock func()) {
 	mine := make(chan struct{})
 	for {
 		t.mu.Lock()

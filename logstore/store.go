@@ -337,7 +337,7 @@ func (s *Store) publish(key checkpoint.Key, p *Partition) {
 
 // exclusive waits for its turn on one partition's directory.
 func (s *Store) exclusive(key checkpoint.Key) (done func(), err error) {
-	done = s.turns.Lock(key)
+	done = s.turns.Acquire(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {

@@ -43,7 +43,7 @@ func (s *Store) Stage(ctx context.Context, logDir string, l Lead, holder *Sealed
 		return Staged{}, err
 	}
 	into := IncomingPath(d.path, l)
-	defer s.transfers.incoming.Lock(into)()
+	defer s.transfers.incoming.Acquire(into)()
 	release, err := d.opener.Reserve(ctx)
 	if err != nil {
 		return Staged{}, l.storageError(err)
