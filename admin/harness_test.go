@@ -356,6 +356,8 @@ func (denier) AuthorizeByResourceType(string, string, auth.Operation, auth.Resou
 	return false
 }
 
+func (denier) Denied(auth.Denial) {}
+
 // hangingStore blocks writes until released.
 type hangingStore struct {
 	meta.ResourceStore

@@ -33,6 +33,8 @@ func (*asked) AuthorizeByResourceType(string, string, auth.Operation, auth.Resou
 	return false
 }
 
+func (*asked) Denied(auth.Denial) {}
+
 func (a *asked) taken() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -74,6 +74,8 @@ type Authorizer interface {
 	// AuthorizeByResourceType says whether a principal may do an operation on at least one
 	// resource of a type (KIP-679), existing or not.
 	AuthorizeByResourceType(principal, host string, op Operation, resource ResourceType) bool
+	// Denied reports a denial to logs and metrics. Any goroutine calls it, event loops among them.
+	Denied(Denial)
 }
 
 // AllowAll lets everybody do everything: Kafka without authorizer.class.name.
@@ -84,6 +86,9 @@ func (AllowAll) Authorize(string, string, Operation, ResourceType, string) bool 
 
 // AuthorizeByResourceType returns true.
 func (AllowAll) AuthorizeByResourceType(string, string, Operation, ResourceType) bool { return true }
+
+// Denied does nothing.
+func (AllowAll) Denied(Denial) {}
 
 // AuthorizedOperations returns the bit field of what the principal may do with
 // the resource: bit n is set when the operation with number n is allowed. Only

@@ -31,6 +31,8 @@ func (onlyOn) AuthorizeByResourceType(string, string, Operation, ResourceType) b
 	return false
 }
 
+func (onlyOn) Denied(Denial) {}
+
 func TestAuthorizedOperations(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

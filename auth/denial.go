@@ -11,29 +11,24 @@ type Denial struct {
 	Name            string
 }
 
-// DenialListener is an Authorizer that is told of denials. Any goroutine calls it,
-// event loops among them.
-type DenialListener interface {
-	Denied(Denial)
-}
-
-// Denied tells an authorizer that listens, and returns false: it stands behind the
+// Denied tells the authorizer, and returns false: it stands behind the
 // || of a question, so that an allowance costs nothing.
 func Denied(a Authorizer, request, principal, host string, op Operation, resource ResourceType, name string) bool {
-	if listener, ok := a.(DenialListener); ok {
-		listener.Denied(Denial{request, principal, host, op, resource, name})
-	}
+	a.Denied(Denial{request, principal, host, op, resource, name})
 	return false
 }
 
-// Audited is a StandardAuthorizer whose denials somebody wants to know of.
-type Audited struct {
-	*StandardAuthorizer
-	Tell func(Denial)
+// OnDenial adds a listener. It must be called before the authorizer is used.
+func (a *StandardAuthorizer) OnDenial(listener func(Denial)) {
+	a.listeners = append(a.listeners, listener)
 }
 
-// Denied implements DenialListener.
-func (a Audited) Denied(d Denial) { a.Tell(d) }
+// Denied implements Authorizer.
+func (a *StandardAuthorizer) Denied(d Denial) {
+	for _, listener := range a.listeners {
+		listener(d)
+	}
+}
 
 // kafkaTypeNames are the names in Kafka's audit lines (ResourceType.TOPIC is Topic).
 var kafkaTypeNames = map[ResourceType]string{

@@ -17,6 +17,7 @@ type StandardAuthorizer struct {
 	directory     *Directory
 	superUsers    map[string]struct{}
 	allowEveryone bool
+	listeners     []func(Denial)
 }
 
 // NewStandardAuthorizer decides by the directory's ACLs. A directory must index

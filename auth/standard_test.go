@@ -250,7 +250,8 @@ func TestAuthorizeByResourceType(t *testing.T) {
 func TestDenialsAreTold(t *testing.T) {
 	t.Parallel()
 	var told []Denial
-	audited := Audited{NewStandardAuthorizer(EmptyDirectory(), []string{"User:root"}, false), func(d Denial) { told = append(told, d) }}
+	audited := NewStandardAuthorizer(EmptyDirectory(), []string{"User:root"}, false)
+	audited.OnDenial(func(d Denial) { told = append(told, d) })
 	if audited.Authorize("User:a", "h", OperationRead, ResourceTopic, "t") || !audited.Authorize("User:root", "h", OperationRead, ResourceTopic, "t") || len(told) != 0 {
 		t.Error(told)
 	}

@@ -84,9 +84,9 @@ func (a brokersAuthorizer) Authorize(principal, host string, operation auth.Oper
 	return a.broker.Authorizer.Authorize(principal, host, operation, resource, name)
 }
 
-// Denied implements auth.DenialListener.
+// Denied implements auth.Authorizer.
 func (a brokersAuthorizer) Denied(d auth.Denial) {
-	auth.Denied(a.broker.Authorizer, d.Request, d.Principal, d.Host, d.Operation, d.Resource, d.Name)
+	a.broker.Authorizer.Denied(d)
 }
 
 // AuthorizeByResourceType implements auth.Authorizer.

@@ -48,6 +48,8 @@ func (d deny) AuthorizeByResourceType(_, _ string, op auth.Operation, resource a
 	return true
 }
 
+func (deny) Denied(auth.Denial) {}
+
 func (d deny) Authorize(_, _ string, op auth.Operation, resource auth.ResourceType, name string) bool {
 	return !d[op.String()+" "+resource.String()+" "+name]
 }

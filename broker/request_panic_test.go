@@ -28,6 +28,8 @@ func (panickingAuthorizer) AuthorizeByResourceType(string, string, auth.Operatio
 	return false
 }
 
+func (panickingAuthorizer) Denied(auth.Denial) {}
+
 func expectClosedByPanic(t *testing.T, c *rawConn, what string) {
 	t.Helper()
 	if _, err := c.frame(); !errors.Is(err, io.EOF) && !isReset(err) {

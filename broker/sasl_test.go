@@ -46,6 +46,8 @@ func (*whoAsked) AuthorizeByResourceType(string, string, auth.Operation, auth.Re
 	return false
 }
 
+func (*whoAsked) Denied(auth.Denial) {}
+
 // startSaslBroker has one listener, and that one authenticates.
 func startSaslBroker(t *testing.T, authorizer auth.Authorizer) *testBroker {
 	t.Helper()

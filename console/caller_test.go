@@ -22,6 +22,8 @@ func (onlyName) AuthorizeByResourceType(string, string, auth.Operation, auth.Res
 	return false
 }
 
+func (onlyName) Denied(auth.Denial) {}
+
 func TestHistoryOfOtherBrokersIsFiltered(t *testing.T) {
 	v := viewer{authorizer: onlyName("mine")}
 	sample := func(previous *snapshot, second int64, hiddenTopics int) *snapshot {

@@ -120,7 +120,7 @@ func (c *Console) checkAccess(p *page) error {
 		host = address.Unmap().String()
 	}
 	e, why := auth.Explanation{Allowed: true}, "there is no authorizer"
-	if explainer, ok := c.Authorizer.(auth.Audited); ok {
+	if explainer, ok := c.Authorizer.(*auth.StandardAuthorizer); ok {
 		e = explainer.Explain(auth.UserPrefix+user, host, checkedOperations[op], checkedResources[resource], name)
 		why = reasonOf(e)
 	}

@@ -59,7 +59,8 @@ func (s *Server) self() meta.BrokerInfo {
 func (s *Server) startBroker(ctx context.Context) (err error) {
 	auditLog := s.startAudit()
 	s.console.audit = auditLog
-	authorizer := s.console.watch(auditLog.Authorizer(s.authorizer()))
+	authorizer := s.authorizer(auditLog)
+	s.console.authorizer = authorizer
 	s.admin = admin.New(admin.Options{
 		Config: s.config, Logger: s.logger, LogLevel: s.level, Memory: &s.memory, Capacity: s.capacity,
 		Authorizer: authorizer, Users: s.users, Quotas: s.quotas, Policies: s.policies,

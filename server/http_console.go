@@ -26,20 +26,6 @@ type consoleFeeds struct {
 	produceLatency console.Latency
 }
 
-// watch returns an authorizer that also tells the console of its denials.
-func (f *consoleFeeds) watch(authorizer auth.Authorizer) auth.Authorizer {
-	if audited, denies := authorizer.(auth.Audited); denies {
-		tell := audited.Tell
-		audited.Tell = func(d auth.Denial) {
-			tell(d)
-			f.denials.Add(d)
-		}
-		authorizer = audited
-	}
-	f.authorizer = authorizer
-	return authorizer
-}
-
 // timedProduce also gives the times of Produce requests to the console.
 type timedProduce struct {
 	*requestMetrics

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"kaas/auth"
+	"kaas/auth/audit"
 	"kaas/auth/oauth"
 	"kaas/auth/sasl"
 	"kaas/auth/scram"
@@ -45,15 +46,16 @@ func (s *Server) quotasOf(user string) (quotas map[string]float64, known bool) {
 }
 
 // authorizer is what authorizer.class.name says.
-func (s *Server) authorizer() auth.Authorizer {
+func (s *Server) authorizer(auditLog *audit.Log) auth.Authorizer {
 	if !s.config.EnforcesACLs() {
 		return auth.AllowAll{}
 	}
 	superUsers := append(s.config.SuperUserList(), mirrorPrincipal)
-	return auth.Audited{
-		StandardAuthorizer: auth.NewStandardAuthorizer(s.users, superUsers, s.config.AllowEveryoneIfNoACLFound),
-		Tell:               newDenialMetrics(s.registry, s.logger),
-	}
+	authorizer := auth.NewStandardAuthorizer(s.users, superUsers, s.config.AllowEveryoneIfNoACLFound)
+	authorizer.OnDenial(newDenialMetrics(s.registry, s.logger))
+	authorizer.OnDenial(auditLog.Denied)
+	authorizer.OnDenial(s.console.denials.Add)
+	return authorizer
 }
 
 // saslMechanisms is how clients log in; nil when no listener asks them to.

@@ -128,22 +128,9 @@ func newLine(event string, attributes ...slog.Attr) slog.Record {
 	return line
 }
 
-// Authorizer returns an authorizer that also reports its denials to the log.
-func (l *Log) Authorizer(authorizer auth.Authorizer) auth.Authorizer {
-	audited, denies := authorizer.(auth.Audited)
-	if l == nil || !denies {
-		return authorizer
-	}
-	tell := audited.Tell
-	audited.Tell = func(d auth.Denial) {
-		tell(d)
-		l.denied(d)
-	}
-	return audited
-}
-
-func (l *Log) denied(d auth.Denial) {
-	if !l.admit() {
+// Denied logs a denial. It never blocks.
+func (l *Log) Denied(d auth.Denial) {
+	if l == nil || !l.admit() {
 		return
 	}
 	d.Name = clip(d.Name)

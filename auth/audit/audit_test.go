@@ -104,7 +104,8 @@ func TestFloodOfDenialsNeverBlocksAndIsCounted(t *testing.T) {
 		const denials = 20 * limits.AuditRefusalsPerSecond
 		out := &blockedOutput{open: make(chan struct{})}
 		log := Start(slog.New(slog.NewJSONHandler(out, nil)), nil)
-		authorizer := log.Authorizer(auth.Audited{Tell: func(auth.Denial) {}})
+		authorizer := auth.NewStandardAuthorizer(auth.EmptyDirectory(), nil, false)
+		authorizer.OnDenial(log.Denied)
 		for range denials {
 			auth.Denied(authorizer, "Produce", "User:a", "192.0.2.1", auth.OperationWrite, auth.ResourceTopic, "t")
 		}
