@@ -15,7 +15,9 @@ type fencedLog struct {
 	asked []func(error)
 }
 
-func (l *fencedLog) ConfirmLeader(done func(error)) { l.asked = append(l.asked, done) }
+func (l *fencedLog) LeaderCheck() coord.LeaderCheck {
+	return func(done func(error)) { l.asked = append(l.asked, done) }
+}
 
 func TestReadsWaitUntilTheLeaderIsConfirmed(t *testing.T) {
 	t.Parallel()

@@ -27,9 +27,9 @@ type core struct {
 	stall   stall
 	queue   *logQueue // nil: the owner calls the log itself
 
-	// fenced is log if that is a FencedLog, or nil. unconfirmed is set while replies wait for batch
+	// checkLeader is the log's, or nil. unconfirmed is set while replies wait for batch
 	// filling although it is empty. endOffset is the end of the log; it belongs to the queue, if any.
-	fenced      FencedLog
+	checkLeader LeaderCheck
 	unconfirmed bool
 	endOffset   int64
 
@@ -121,8 +121,10 @@ func (c *commits) failed() bool {
 }
 
 func newCore(machine Machine, log Log, wake func()) *core {
-	fenced, _ := log.(FencedLog)
-	c := &core{machine: machine, log: log, fenced: fenced, filling: loadedBatch, maxBatch: log.MaxBatchBytes(), commits: &commits{wake: wake}}
+	c := &core{
+		machine: machine, log: log, checkLeader: log.LeaderCheck(), filling: loadedBatch,
+		maxBatch: log.MaxBatchBytes(), commits: &commits{wake: wake},
+	}
 	c.stall.timer.Fire = c.expireReplies
 	return c
 }
@@ -192,7 +194,7 @@ func (c *core) batchToAwait() uint64 {
 	last := c.filling - 1
 	if c.builder.Count() > 0 {
 		last = c.filling
-	} else if c.fenced != nil && len(c.sealed) == 0 {
+	} else if c.checkLeader != nil && len(c.sealed) == 0 {
 		last, c.unconfirmed = c.filling, true
 	}
 	return last
@@ -308,13 +310,13 @@ func (c *core) confirm() {
 }
 
 func (c *core) confirmAtEnd(number uint64) {
-	commits, log := c.commits, c.fenced
-	log.WhenCommitted(c.endOffset, func(err error) {
+	commits, checkLeader := c.commits, c.checkLeader
+	c.log.WhenCommitted(c.endOffset, func(err error) {
 		if err != nil {
 			commits.done(number, err)
 			return
 		}
-		log.ConfirmLeader(func(err error) { commits.done(number, err) })
+		checkLeader(func(err error) { commits.done(number, err) })
 	})
 }
 

@@ -21,7 +21,7 @@
 //     state does not hold them.
 //   - A reply given to [Turn.ReplyWithin] gets an error if the log stalls. Offset commits
 //     use it, because the heartbeats on their connection wait behind them.
-//   - On a [FencedLog], all three also wait for a commit or a confirmation that began after
+//   - With a [LeaderCheck], all three also wait for a commit or a confirmation that began after
 //     they were given.
 //   - When the log fails, the machine is thrown away whole, parked replies get the
 //     error, and a new machine replays the log. Nothing is undone in place.

@@ -13,12 +13,6 @@ import (
 // coordSkippedRecordLines of log about records that a load can't read; the rest is only counted.
 const coordSkippedRecordLines = 5
 
-// DamageWatcher is a Machine that is told of the batches that a load skips. One with a wrong checksum is
-// skipped too.
-type DamageWatcher interface {
-	Unreadable(offset int64, err error)
-}
-
 var errChecksum = errors.New("the batch's checksum is wrong")
 
 // loader replays a shard's log into a fresh machine.
@@ -46,10 +40,10 @@ func (l *loader) load(ctx context.Context, log Log) (endOffset int64, err error)
 // visit replays one batch. Only a cancelled load ends with an error: a record
 // that nobody can read must not take all the other groups of the shard with it.
 func (l *loader) visit(view batch.View) error {
-	watcher, _ := l.machine.(DamageWatcher)
-	if watcher != nil && !view.VerifyCRC() {
+	onDamage := l.machine.DamageHandler()
+	if onDamage != nil && !view.VerifyCRC() {
 		l.skip(view.BaseOffset(), errChecksum)
-		watcher.Unreadable(view.BaseOffset(), errChecksum)
+		onDamage(view.BaseOffset(), errChecksum)
 		return nil
 	}
 	iterator := view.Stream(batch.Bounds{MaxBytes: limits.CoordLoadBatchBytes})
@@ -62,8 +56,8 @@ func (l *loader) visit(view batch.View) error {
 	}
 	if err := iterator.Err(); err != nil {
 		l.skip(view.BaseOffset(), err)
-		if watcher != nil {
-			watcher.Unreadable(view.BaseOffset(), err)
+		if onDamage != nil {
+			onDamage(view.BaseOffset(), err)
 		}
 	}
 	return nil

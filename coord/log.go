@@ -29,16 +29,15 @@ type Log interface {
 	CheckProducer(producerID int64, producerEpoch int16, marker, raised bool, coordinatorEpoch int32) error
 	// MaxBatchBytes is the largest batch that Append takes (max.message.bytes).
 	MaxBatchBytes() int
+	// LeaderCheck returns nil for a log that no other broker can take over.
+	LeaderCheck() LeaderCheck
 }
 
-// FencedLog is a Log that another broker can take over before this one learns of it. A commit proves
-// that this has not happened. A reply that waits for no commit of its own turn waits for ConfirmLeader.
-type FencedLog interface {
-	Log
-	// ConfirmLeader calls done once, on any goroutine: with nil if the log was still this broker's at some
-	// time after the call.
-	ConfirmLeader(done func(err error))
-}
+// LeaderCheck guards a log that another broker can take over before this one learns of it. A commit
+// proves that this has not happened. A reply that waits for no commit of its own turn waits for this
+// check. It calls done once, on any goroutine: with nil if the log was still this broker's at some
+// time after the call.
+type LeaderCheck func(done func(err error))
 
 // Record is one key and value of the log.
 type Record struct {
@@ -65,6 +64,9 @@ type Machine interface {
 	Replay(r *Record) error
 	// ReplayMarker ends the transaction that this producer has open in the log.
 	ReplayMarker(producerID int64, producerEpoch int16, commit bool) error
+	// DamageHandler returns the function that is told of the batches that a load skips, or nil. With
+	// one, the load also skips batches whose checksum is wrong.
+	DamageHandler() func(offset int64, err error)
 	// Loaded is the first turn after the log was replayed.
 	Loaded(t *Turn)
 	// Unloaded ends the machine: it answers with err whatever it has parked

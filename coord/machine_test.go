@@ -55,6 +55,9 @@ func (w *words) ReplayMarker(producerID int64, _ int16, commit bool) error {
 	return nil
 }
 
+// DamageHandler implements coord.Machine.
+func (*words) DamageHandler() func(offset int64, err error) { return nil }
+
 func (w *words) Loaded(*coord.Turn)   { w.loaded = true }
 func (w *words) Unloaded(err error)   { w.unloaded = err }
 func record(k, v string) coord.Record { return coord.Record{Key: []byte(k), Value: []byte(v)} }

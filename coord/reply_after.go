@@ -11,7 +11,7 @@ import (
 // loadedBatch is the number of the batch that stands for everything that the load has replayed.
 const loadedBatch = 1
 
-// leaderCheck holds the replies of Turn.ReplyAfter until a FencedLog has confirmed its leader.
+// leaderCheck holds the replies of Turn.ReplyAfter until a fenced log has confirmed its leader.
 // Unlike core.confirm it takes no batch number, so it does not queue behind commits.
 // One confirmation runs at a time.
 type leaderCheck struct {
@@ -26,7 +26,7 @@ type leaderCheck struct {
 func (c *core) parkAfter(batch uint64, reply func(err error)) {
 	p := parkedReply{batch: max(batch, loadedBatch), reply: reply}
 	// Only the commit of a batch that is appended after the request confirms the leader.
-	if c.fenced != nil && p.batch <= c.appended {
+	if c.checkLeader != nil && p.batch <= c.appended {
 		c.leader.waiting = append(c.leader.waiting, p)
 		return
 	}
@@ -61,7 +61,7 @@ func (c *core) askLeader() {
 		}
 	}
 	l.asked = len(l.waiting)
-	c.fenced.ConfirmLeader(l.done)
+	c.checkLeader(l.done)
 }
 
 // releaseConfirmed passes on the replies whose confirmation has come, and asks for the next one.

@@ -62,7 +62,7 @@ func (t *Turn) Reply(reply func(err error)) { t.core.park(reply) }
 
 // ReplyAfter is Reply for a response that shows nothing newer than the record with this
 // Record.Batch. It waits for the commit of that record, of all before it and of what was loaded,
-// and for the confirmation of a FencedLog. It may overtake replies that were given earlier.
+// and for the confirmation of a fenced log. It may overtake replies that were given earlier.
 func (t *Turn) ReplyAfter(batch uint64, reply func(err error)) { t.core.parkAfter(batch, reply) }
 
 // Schedule arms the timer; one that is armed is moved.

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"kaas/codec/batch"
+	"kaas/coord"
 )
 
 // ErrClosed is what a crashed log answers.
@@ -45,6 +46,9 @@ func NewLog() *Log { return &Log{MaxBytes: 1 << 20} }
 
 // MaxBatchBytes implements coord.Log.
 func (l *Log) MaxBatchBytes() int { return l.MaxBytes }
+
+// LeaderCheck implements coord.Log.
+func (*Log) LeaderCheck() coord.LeaderCheck { return nil }
 
 // CheckProducer implements coord.Log by the newest batch of the producer.
 func (l *Log) CheckProducer(producerID int64, producerEpoch int16, _, raised bool, _ int32) error {

@@ -123,6 +123,9 @@ func (m *Machine) ReplayMarker(producerID int64, _ int16, commit bool) error {
 	return nil
 }
 
+// DamageHandler implements coord.Machine.
+func (*Machine) DamageHandler() func(offset int64, err error) { return nil }
+
 func (m *Machine) replayGroup(r *coord.Record) error {
 	var key kmsg.GroupMetadataKey
 	if err := key.ReadFrom(r.Key); err != nil {

@@ -15,7 +15,7 @@ type fencedShardLog struct {
 }
 
 // NewFenced returns the log of a shard in a cluster. confirm is logstore.Store.ConfirmFence.
-func NewFenced(log *logstore.Partition, confirm func(done func(error))) coord.FencedLog {
+func NewFenced(log *logstore.Partition, confirm func(done func(error))) coord.Log {
 	return &fencedShardLog{shardLog{log: log}, confirm}
 }
 
@@ -32,8 +32,10 @@ func (l *fencedShardLog) Append(batches []byte) (int64, error) {
 	return endOffset, notCoordinator(err)
 }
 
-// ConfirmLeader implements coord.FencedLog.
-func (l *fencedShardLog) ConfirmLeader(done func(error)) {
+// LeaderCheck implements coord.Log.
+func (l *fencedShardLog) LeaderCheck() coord.LeaderCheck { return l.confirmLeader }
+
+func (l *fencedShardLog) confirmLeader(done func(error)) {
 	l.confirm(func(err error) { done(notCoordinator(err)) })
 }
 
@@ -42,7 +44,7 @@ func (l *fencedShardLog) WhenCommitted(endOffset int64, done func(error)) {
 	relaxed := l.log.Config().FlushMessages > 1
 	l.shardLog.WhenCommitted(endOffset, func(err error) {
 		if err == nil && relaxed {
-			l.ConfirmLeader(done)
+			l.confirmLeader(done)
 		} else {
 			done(notCoordinator(err))
 		}

@@ -55,6 +55,9 @@ func (l *shardLog) CheckProducer(producerID int64, producerEpoch int16, marker, 
 	return l.log.Producers().CheckEpochs(producerID, producerEpoch, marker, raised, coordinatorEpoch)
 }
 
+// LeaderCheck implements coord.Log.
+func (*shardLog) LeaderCheck() coord.LeaderCheck { return nil }
+
 // MaxBatchBytes follows the topic's configuration at the time of the load.
 func (l *shardLog) MaxBatchBytes() int { return int(l.log.Config().MaxMessageBytes) }
 

@@ -46,7 +46,7 @@ func (m *Machine) Replay(r *coord.Record) error {
 	recordType, key := readKey(&reader)
 	if !reader.Ok() || recordType != snapshotRecord && recordType != updateRecord {
 		err := fmt.Errorf("the key %.64x is malformed or of an unknown type", r.Key)
-		m.Unreadable(r.Offset, err)
+		m.noteUnreadable(r.Offset, err)
 		return err
 	}
 	contain.Point("share state replay", key.Group)
@@ -95,8 +95,11 @@ func (m *Machine) Replay(r *coord.Record) error {
 	return nil
 }
 
-// Unreadable is told of a part of the log whose share partitions are unknown.
-func (m *Machine) Unreadable(offset int64, err error) {
+// DamageHandler implements coord.Machine.
+func (m *Machine) DamageHandler() func(offset int64, err error) { return m.noteUnreadable }
+
+// noteUnreadable is told of a part of the log whose share partitions are unknown.
+func (m *Machine) noteUnreadable(offset int64, err error) {
 	if m.unreadable++; m.unreadable == 1 {
 		m.firstUnreadable = fmt.Errorf("offset %d: %w", offset, err)
 	}

@@ -106,6 +106,9 @@ func (m *Machine) forget(id string) {
 // transaction log itself; a marker in it (by hand, WriteTxnMarkers) ends nothing.
 func (m *Machine) ReplayMarker(int64, int16, bool) error { return nil }
 
+// DamageHandler implements coord.Machine.
+func (*Machine) DamageHandler() func(offset int64, err error) { return nil }
+
 // Loaded writes the markers of transactions whose end was decided before the load.
 func (m *Machine) Loaded(t *coord.Turn) {
 	for _, id := range m.sortedIDs() {

@@ -50,18 +50,9 @@ type shardLog struct {
 	partition *local
 }
 
-type fencedShardLog struct {
-	shardLog
-	fenced coord.FencedLog
-}
-
-// ConfirmLeader implements coord.FencedLog.
-func (l fencedShardLog) ConfirmLeader(done func(error)) { l.fenced.ConfirmLeader(done) }
-
 func (p *local) shardLog() coord.Log {
 	if c := p.owner.o.Cluster; c != nil {
-		fenced := shardlog.NewFenced(p.log, c.ConfirmFence)
-		return fencedShardLog{shardLog{fenced, p}, fenced}
+		return shardLog{shardlog.NewFenced(p.log, c.ConfirmFence), p}
 	}
 	return shardLog{shardlog.New(p.log), p}
 }
@@ -159,6 +150,9 @@ func (m *machine) Replay(r *coord.Record) error {
 
 // ReplayMarker implements coord.Machine. The registry has no transactions.
 func (m *machine) ReplayMarker(int64, int16, bool) error { return nil }
+
+// DamageHandler implements coord.Machine.
+func (*machine) DamageHandler() func(offset int64, err error) { return nil }
 
 // Unloaded implements coord.Machine.
 func (m *machine) Unloaded(error) {
