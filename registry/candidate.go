@@ -146,8 +146,8 @@ func (c *candidate) parseText(mayBeNew bool) error {
 		return err
 	}
 	// An import has records already, and their positions are those of its text.
-	if positioned, ok := c.parsed.Schema.(format.Positioned); ok && !c.isImport() {
-		if text := positioned.AsSenderCounts(c.Sender); text != c.parsed.Text() {
+	if !c.isImport() {
+		if text := c.parsed.AsSenderCounts(c.Sender); text != c.parsed.Text() {
 			err = c.parseAs(text, false)
 		}
 	}

@@ -52,6 +52,9 @@ type Schema interface {
 	Text() string
 	// Normalized is what it stores if the request has normalize=true.
 	Normalized() string
+	// AsSenderCounts returns a text in which a reader finds each type at the position that the sender
+	// of the schema writes. It is Text in a format whose records do not name their type by position.
+	AsSenderCounts(Sender) string
 	// Identity is the content that an id stands for. Parsing Text gives the same identity.
 	Identity() string
 	// LookupKey is equal for schemas that differ only in what normalization removes, or in what a
@@ -66,13 +69,6 @@ type Schema interface {
 	Fields() []string
 	// Bytes estimates the heap that the schema keeps.
 	Bytes() int64
-}
-
-// Positioned is a Schema whose records name their type by its position in the schema.
-type Positioned interface {
-	// AsSenderCounts returns a text in which a reader finds each type at the position that the
-	// sender of the schema writes.
-	AsSenderCounts(Sender) string
 }
 
 // Sender is what a request tells about its client.

@@ -89,8 +89,10 @@ func (s *schema) printForms() (err error) {
 
 func (s *schema) Text() string       { return s.text }
 func (s *schema) Normalized() string { return s.normalized }
-func (s *schema) Identity() string   { return s.text }
-func (s *schema) Bytes() int64       { return s.heapBytes }
+
+func (s *schema) AsSenderCounts(format.Sender) string { return s.Text() }
+func (s *schema) Identity() string                    { return s.text }
+func (s *schema) Bytes() int64                        { return s.heapBytes }
 
 // LookupKey has the referenced types inside, because generated classes send that form.
 func (s *schema) LookupKey() string {

@@ -122,8 +122,10 @@ func deepestCause(err *library.ValidationError) *library.ValidationError {
 
 func (s *schema) Text() string       { return s.text }
 func (s *schema) Normalized() string { return s.normalized }
-func (s *schema) Identity() string   { return s.text }
-func (s *schema) LookupKey() string  { return s.lookupKey }
+
+func (s *schema) AsSenderCounts(format.Sender) string { return s.Text() }
+func (s *schema) Identity() string                    { return s.text }
+func (s *schema) LookupKey() string                   { return s.lookupKey }
 
 // Formatted returns the text, since JSON Schema has no other form.
 func (s *schema) Formatted(string) (string, error) { return s.text, nil }

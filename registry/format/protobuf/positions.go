@@ -53,7 +53,7 @@ func (p *positionForms) sizeBytes() int {
 	return size
 }
 
-// AsSenderCounts implements format.Positioned.
+// AsSenderCounts implements format.Schema.
 func (s *schema) AsSenderCounts(sender format.Sender) string {
 	text := s.countingAll
 	if sender.Normalizes && !s.wasDescriptor || sender.IsJavaScript && s.wasDescriptor {

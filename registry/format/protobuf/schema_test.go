@@ -37,7 +37,7 @@ func mustParse(t testing.TB, text string, references ...format.Reference) format
 // asStored returns what the registry makes of a new schema.
 func asStored(t testing.TB, s format.Schema, references ...format.Reference) format.Schema {
 	t.Helper()
-	return mustParse(t, s.(format.Positioned).AsSenderCounts(format.Sender{}), references...)
+	return mustParse(t, s.AsSenderCounts(format.Sender{}), references...)
 }
 
 func formatted(t testing.TB, s format.Schema, name string) string {
