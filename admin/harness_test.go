@@ -258,6 +258,8 @@ func (s *sink) Done()               { s.reply <- s.bytes }
 func (s *sink) Drop()               { s.reply <- nil }
 func (s *sink) CloseConn(err error) { s.err = err; s.reply <- nil }
 
+func (*sink) IsFirst() bool { return true }
+
 // submit sends a request in a version through the pool; the sink has the reply.
 func (h *harness) submit(request kmsg.Request, version int16) *sink {
 	h.t.Helper()

@@ -321,6 +321,8 @@ func (s waitingSink) Done()           { s.done <- struct{}{} }
 func (s waitingSink) Drop()           { s.done <- struct{}{} }
 func (s waitingSink) CloseConn(error) { panic("the connection was closed") }
 
+func (waitingSink) IsFirst() bool { return true }
+
 func BenchmarkProduce(b *testing.B) {
 	broker := newDataBroker(b, testTopics{"t": 1})
 	once := repeated(b, broker, produceOne(b, broker, 12, 1, "t", 0, testBatch(strings.Repeat("x", 1000))))

@@ -110,6 +110,8 @@ func (s *replySink) CloseConn(err error) {
 	close(s.ended)
 }
 
+func (*replySink) IsFirst() bool { return true }
+
 func testSession() *codec.Session {
 	return &codec.Session{Listener: "PLAINTEXT", LocalHost: "192.0.2.1", LocalPort: 9092, RemoteHost: "192.0.2.7", Principal: codec.AnonymousPrincipal}
 }
@@ -180,6 +182,8 @@ func (releasingSink) Bytes(b *bufpool.Buf) { b.Release() }
 func (releasingSink) Done()                {}
 func (releasingSink) Drop()                {}
 func (releasingSink) CloseConn(error)      {}
+
+func (releasingSink) IsFirst() bool { return true }
 
 // inlineOnce is one request through its handler, for allocation budgets.
 func inlineOnce(t testing.TB, b *Broker, api *codec.API, session *codec.Session, wire []byte) {

@@ -83,6 +83,9 @@ func (s *localSink) Drop() { s.done(nil, errors.New("the request got no response
 // CloseConn implements codec.Sink.
 func (s *localSink) CloseConn(err error) { s.done(nil, err) }
 
+// IsFirst implements codec.Sink. A local request has no connection to wait in.
+func (*localSink) IsFirst() bool { return true }
+
 // addBacklog is netio.Conn.AddBacklog, for sessions without a socket too.
 func (c *connection) addBacklog(bytes int32) {
 	if c.conn != nil {

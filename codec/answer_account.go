@@ -80,14 +80,8 @@ func (r *Request) TryReserve(bytes int64) bool {
 	return bytes <= r.Answers.largestBytes() && r.Answers.grow(&a.held, wanted, a.waited)
 }
 
-// isFirst reports whether the responses to all earlier requests of the connection have been sent.
-func (r *Request) isFirst() bool {
-	slot, ordered := r.slot.(interface{ IsFirst() bool })
-	return !ordered || slot.IsFirst()
-}
-
 func (r *Request) claimOf(bytes int64) claim {
-	if !r.isFirst() {
+	if !r.slot.IsFirst() {
 		return claim{bytes, laneBehind}
 	}
 	return claim{bytes, laneOf(bytes)}
@@ -177,7 +171,7 @@ func onlyReads(key int16) bool {
 func (r *Request) postpone() {
 	r.ReleaseAnswer()
 	r.answer.refusal = nil
-	r.Sink = r.slot
+	r.Sink, r.recorder = r.slot, nil
 	r.life.Add(lifeStep)
 	r.Answers.Postpone(r)
 }

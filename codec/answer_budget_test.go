@@ -23,6 +23,8 @@ func (s *unreadSink) Done()                {}
 func (s *unreadSink) Drop()                {}
 func (s *unreadSink) CloseConn(err error)  { s.closed = err }
 
+func (*unreadSink) IsFirst() bool { return true }
+
 // describe answers a DescribeGroups of the given version with one group. With reserve it does so as
 // a handler that reads state does.
 func describe(t *testing.T, budget *AnswerBudget, version int16, group kmsg.DescribeGroupsResponseGroup, reserve bool) *unreadSink {

@@ -33,7 +33,7 @@ type sharedBody struct {
 func (r *Request) send(buf *bufpool.Buf, bufferBytes int64) {
 	switch {
 	case r.uncounted(bufferBytes):
-	case len(buf.B) >= sharedBodyBytes && r.Answers.Postpone != nil && r.isFirst():
+	case len(buf.B) >= sharedBodyBytes && r.Answers.Postpone != nil && r.slot.IsFirst():
 		r.Sink.Bytes(r.newHeader(0))
 		buf = r.shareBody(buf, bufferBytes)
 	default:

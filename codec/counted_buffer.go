@@ -36,7 +36,7 @@ func (r *Request) takeClaim(bytes int64) claim {
 	taken := r.answer.held
 	r.answer.held = claim{}
 	resized := claim{bytes, taken.lane}
-	if !r.isFirst() {
+	if !r.slot.IsFirst() {
 		resized.lane = laneBehind
 	}
 	r.Answers.set(&taken, resized)

@@ -25,6 +25,8 @@ type Sink interface {
 	Drop()
 	// CloseConn closes the connection once everything before this reply has left.
 	CloseConn(error)
+	// IsFirst reports whether the replies to all earlier requests of the connection have been sent.
+	IsFirst() bool
 }
 
 // Observer is told once about each request that has ended. Dispatch implements
@@ -75,6 +77,7 @@ type Request struct {
 
 	answer     answerAccount
 	slot       Sink           // Sink before a handler wrapped it
+	recorder   Recorder       // nil: the request is not audited
 	life       *atomic.Uint64 // see Guard; it stays when the request is recycled
 	observer   Observer
 	frame      *bufpool.Buf // nil after ReleaseFrame
@@ -140,8 +143,8 @@ func (r *Request) decode(into kmsg.Request, body []byte) error {
 	if err := readBody(into, body); err != nil {
 		return err
 	}
-	if recorder, ok := r.Sink.(Recorder); ok {
-		recorder.Decoded(into)
+	if r.recorder != nil {
+		r.recorder.Decoded(into)
 	}
 	return nil
 }
@@ -253,8 +256,8 @@ func (r *Request) RespondVersion(response kmsg.Response, version int16) {
 	// takes back its own memory all the same (bufpool.Buf).
 	buf.B = response.AppendTo(r.appendReplyHeader(buf.B[:0]))
 	r.replyBytes = len(buf.B)
-	if recorder, ok := r.Sink.(Recorder); ok {
-		recorder.Responding(response)
+	if r.recorder != nil {
+		r.recorder.Responding(response)
 	}
 	r.send(buf, bufferBytes)
 	r.Finish()

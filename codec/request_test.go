@@ -34,6 +34,8 @@ func (s *recordingSink) Done() {
 func (s *recordingSink) Drop()               { s.dropped++ }
 func (s *recordingSink) CloseConn(err error) { s.closed = err }
 
+func (*recordingSink) IsFirst() bool { return true }
+
 type recordingObserver struct{ ended, replyBytes int }
 
 func (o *recordingObserver) RequestEnded(_ *Request, replyBytes int) {
@@ -171,6 +173,8 @@ func (staticSink) Bytes(b *bufpool.Buf) { b.Release() }
 func (staticSink) Done()                {}
 func (staticSink) Drop()                {}
 func (staticSink) CloseConn(error)      {}
+
+func (staticSink) IsFirst() bool { return true }
 
 // TestHandEncodedReplyAllocatesNothing is the budget of dispatch: from the frame
 // to the reply of a handler that encodes by hand.

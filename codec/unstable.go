@@ -29,8 +29,8 @@ func (r *Request) DecodeDeleteTopics(into *kmsg.DeleteTopicsRequest) (validateOn
 	if reader.bad {
 		return false, fmt.Errorf("%w: DeleteTopics v%d", ErrMalformed, r.Version)
 	}
-	if recorder, ok := r.Sink.(interface{ ValidateOnly() }); ok && validateOnly {
-		recorder.ValidateOnly() // a Recorder cannot see it in the decoded message
+	if r.recorder != nil && validateOnly {
+		r.recorder.ValidateOnly()
 	}
 	into.SetVersion(deleteTopicsWithValidateOnly - 1)
 	return validateOnly, r.decode(into, slices.Concat(r.Body[:at], r.Body[at+1:]))

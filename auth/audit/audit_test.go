@@ -27,6 +27,8 @@ func (s doneSink) Done()              { close(s) }
 func (s doneSink) Drop()              { close(s) }
 func (s doneSink) CloseConn(error)    { close(s) }
 
+func (doneSink) IsFirst() bool { return true }
+
 // logged serves one request and returns the log, whose level would hide ordinary lines.
 func logged(t *testing.T, request kmsg.Request, response kmsg.Response) string {
 	var out bytes.Buffer

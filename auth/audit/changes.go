@@ -36,10 +36,10 @@ func (l *Log) Wrap(apis []codec.API) []codec.API {
 		}
 		handle := apis[i].Handle
 		apis[i].Handle = func(r *codec.Request) {
-			r.Sink = &recorder{Sink: r.Sink, log: l, mayBlock: r.API.Class == codec.Pool, caller: []slog.Attr{
+			r.Record(&recorder{Sink: r.Sink, log: l, mayBlock: r.API.Class == codec.Pool, caller: []slog.Attr{
 				slog.String("principal", clip(r.Session.Principal)), slog.String("host", r.Session.RemoteHost),
 				slog.String("listener", r.Session.Listener), slog.String("clientId", clip(string(r.ClientID))), slog.String("request", r.API.Name),
-			}}
+			}})
 			handle(r)
 		}
 	}
@@ -62,7 +62,7 @@ type recorder struct {
 	validateOnly bool
 }
 
-// ValidateOnly is called by codec.Request.DecodeDeleteTopics.
+// ValidateOnly implements codec.Recorder.
 func (r *recorder) ValidateOnly() { r.validateOnly = true }
 
 // Decoded implements codec.Recorder. It lists the entries at once, because handlers may reorder them.

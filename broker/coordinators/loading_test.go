@@ -38,6 +38,8 @@ func (s answerSink) Done()           {}
 func (s answerSink) Drop()           { s.answer <- nil }
 func (s answerSink) CloseConn(error) { s.answer <- nil }
 
+func (answerSink) IsFirst() bool { return true }
+
 // askKey hands a request to its handler.
 func askKey(t *testing.T, c *Coordinators, request kmsg.Request) kmsg.Response {
 	t.Helper()
