@@ -106,10 +106,10 @@ func (a *Admin) deleteTopics(r *codec.Request) {
 		return true
 	}
 	a.await(ctx, allGone)
-	if barrier, ok := r.Session.Context.(observerBarrier); ok && len(gone) > 0 {
+	if len(gone) > 0 {
 		retired := func(ctx context.Context) error { return a.placement().awaitRetired(ctx, gone) }
 		a.holdConnection(r, storedChange{await: a.shownBy(allGone)},
-			storedChange{await: retired, followUp: barrier.AwaitRemovals})
+			storedChange{await: retired, followUp: clientOf(r).AwaitRemovals})
 	}
 	for _, deletion := range deletions {
 		if problem := deletion.failure; problem != nil {

@@ -133,11 +133,9 @@ func (a *Admin) storeBrokerConfig(ctx context.Context, r *codec.Request, layer c
 		return err
 	}
 	change := storedChange{
-		await:   func(ctx context.Context) error { return a.Config.AwaitDynamic(ctx, layer, want) },
-		refusal: a.configRefusal(meta.KindBrokerConfig, &resource.Metadata, kerr.InvalidRequest),
-	}
-	if barrier, ok := r.Session.Context.(observerBarrier); ok {
-		change.followUp = barrier.AwaitTopicDefaults
+		await:    func(ctx context.Context) error { return a.Config.AwaitDynamic(ctx, layer, want) },
+		refusal:  a.configRefusal(meta.KindBrokerConfig, &resource.Metadata, kerr.InvalidRequest),
+		followUp: clientOf(r).AwaitTopicDefaults,
 	}
 	inForce, refused := a.awaitChange(r, change)
 	if refused != nil {

@@ -97,7 +97,7 @@ func (h *harness) direct(api codec.API, version int16, body []byte, handle func(
 	frame := bufpool.Get(len(body))
 	copy(frame.B, body)
 	s := &sink{reply: make(chan []byte, 1)}
-	session := &codec.Session{Principal: h.user, RemoteHost: "127.0.0.1"}
+	session := &codec.Session{Context: &plainClient{}, Principal: h.user, RemoteHost: "127.0.0.1"}
 	handle(codec.NewRequest(&api, codec.Header{Key: api.Key, Version: version}, frame.B, frame, session, s, time.Now(), nil))
 	return s
 }

@@ -276,7 +276,7 @@ func (h *harness) submitBody(request kmsg.Request, version int16, body []byte) *
 		h.t.Fatalf("key %d is not served", request.Key())
 	}
 	s := &sink{reply: make(chan []byte, 1)}
-	session := &codec.Session{Principal: h.user, RemoteHost: "127.0.0.1"}
+	session := &codec.Session{Context: &plainClient{}, Principal: h.user, RemoteHost: "127.0.0.1"}
 	r := codec.NewRequest(&api, codec.Header{Key: request.Key(), Version: version}, frame.B, frame, session, s, time.Now(), nil)
 	if !h.admin.Pool().Submit(func() { api.Handle(r) }) {
 		api.Refuse(r, 89, 100)

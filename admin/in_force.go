@@ -20,13 +20,6 @@ type storedChange struct {
 	followUp func(context.Context) error
 }
 
-// observerBarrier is the Session.Context of a broker's connections. It waits for what the broker
-// does after it has published a change.
-type observerBarrier interface {
-	AwaitRemovals(context.Context) error
-	AwaitTopicDefaults(context.Context) error
-}
-
 // shownBy returns the await of a change that the image shows.
 func (a *Admin) shownBy(condition func(*meta.Image) bool) func(context.Context) error {
 	return func(ctx context.Context) error { return a.Images.Await(ctx, condition) }

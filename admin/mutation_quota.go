@@ -24,11 +24,7 @@ type mutationQuota struct {
 }
 
 func newMutationQuota(r *codec.Request, strictVersion int16) *mutationQuota {
-	m := &mutationQuota{connection: &quota.Connection{}, strict: r.Version >= strictVersion}
-	if holder, ok := r.Session.Context.(quota.Holder); ok {
-		m.connection = holder.Quota()
-	}
-	return m
+	return &mutationQuota{connection: clientOf(r).Quota(), strict: r.Version >= strictVersion}
 }
 
 func (m *mutationQuota) charge(partitions int) *failure {

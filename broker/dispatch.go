@@ -21,6 +21,7 @@ import (
 	"kaas/internal/contain"
 	"kaas/internal/limits"
 	"kaas/internal/perloop"
+	"kaas/meta"
 	"kaas/netio"
 	"kaas/obs"
 )
@@ -63,6 +64,8 @@ type connection struct {
 	// copies is used on a network volume; see fetch_copy.go.
 	copies  fetchreply.CopyMemory
 	reading readingState
+	// autoCreator is set only by createTopicsAs.
+	autoCreator meta.TopicCreator
 }
 
 // connectionOf is the connection that a request came by.

@@ -19,13 +19,20 @@ import (
 // localSessions numbers the sessions without a socket. Their ids have the highest bit, which no connection's has.
 var localSessions atomic.Uint64
 
+// localConnection has the quotas of a client, but no socket. So an overdrawn quota refuses requests,
+// and does not delay the client's own connection.
+func (b *Broker) localConnection(client codec.Session, clientID []byte) *connection {
+	c := &connection{Session: client, observer: b.observer}
+	c.ID, c.Context = 1<<63|localSessions.Add(1), c
+	c.quota.Enter(b.Quotas, strings.TrimPrefix(c.Principal, auth.UserPrefix), c, b.Throttled)
+	c.quota.Identify(clientID)
+	return c
+}
+
 // RequestAs runs a request as if this client had sent it, so that its ACLs, the policies and its quotas apply.
 // Fetches are not supported. If ctx ends first, the request may still take effect.
 func (b *Broker) RequestAs(ctx context.Context, client codec.Session, clientID string, request kmsg.Request) (kmsg.Response, error) {
-	c := &connection{Session: client, observer: b.observer}
-	c.ID, c.Context = 1<<63|localSessions.Add(1), c
-	c.quota.Enter(b.Quotas, strings.TrimPrefix(c.Principal, auth.UserPrefix), &representedClient{}, b.Throttled)
-	c.quota.Identify([]byte(clientID))
+	c := b.localConnection(client, []byte(clientID))
 	type result struct {
 		response kmsg.Response
 		err      error
