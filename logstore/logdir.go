@@ -16,7 +16,7 @@ import (
 
 // newLogDir gives a log directory its commit pipeline, as its kind of volume allows.
 func (s *Store) newLogDir(d *volume.Dir) *logDir {
-	network := vfs.OnNetwork(s.fs, d.Path)
+	network := s.fs.OnNetwork(d.Path)
 	if network {
 		s.segments.AddNetworkVolume()
 	}

@@ -19,7 +19,7 @@ func (s *Store) shareErrors(fsys vfs.FS) vfs.FS {
 			dir = vfs.NearestExisting(dir)
 		}
 		local = local && vfs.VolumeAt(s.options.FS, dir).Local
-		network = network || vfs.OnNetwork(s.options.FS, dir)
+		network = network || s.options.FS.OnNetwork(dir)
 		halfCreates = halfCreates || vfs.HalfCreates(s.options.FS, dir)
 	}
 	if !network && (local || s.options.InMemory) {

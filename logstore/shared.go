@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"kaas/internal/vfs"
 	"kaas/logstore/volume"
 	"kaas/obs"
 )
@@ -47,7 +46,7 @@ func (s *Store) initShared() {
 		return
 	}
 	base := s.options.FS
-	network := slices.ContainsFunc(s.options.Dirs, func(dir string) bool { return vfs.OnNetwork(base, dir) })
+	network := slices.ContainsFunc(s.options.Dirs, func(dir string) bool { return base.OnNetwork(dir) })
 	s.fence = volume.NewFenceGuard(s.options.Fence.Check, s.fenced, &s.counters.FenceReads)
 	s.fs = s.shareErrors(s.fence.FS(base, network))
 	s.segments.Share(s.shareErrors(s.fence.AppendFS(base, network)), s.fs)

@@ -61,7 +61,7 @@ func (s *Server) prepareTiering(options *logstore.Options) error {
 
 // willBeOnNetwork also answers for a directory that the first start has yet to make.
 func willBeOnNetwork(dir string) bool {
-	return vfs.OnNetwork(vfs.OS, vfs.NearestExisting(dir))
+	return vfs.OS.OnNetwork(vfs.NearestExisting(dir))
 }
 
 // startTiering runs the poller, without which no partition evicts a segment.

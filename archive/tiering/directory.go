@@ -52,7 +52,7 @@ func directoryError(dir string, err error) error {
 // full one passes, because that must not keep a broker from starting.
 func PrepareDirectory(dir string) error {
 	err := os.MkdirAll(dir, 0o700)
-	if err == nil && vfs.OnNetwork(vfs.OS, dir) {
+	if err == nil && vfs.OS.OnNetwork(dir) {
 		err = errors.New("it is on a network volume, where sendfile would block the event loops")
 	}
 	if err == nil {

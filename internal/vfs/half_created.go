@@ -24,7 +24,7 @@ func isUnknown(err error) bool { return errors.Is(err, errUnknownFile) || errors
 // means that another machine has replaced the file, and its cached size proves nothing.
 func HalfCreates(fsys FS, dir string) bool {
 	if !Network(dir) {
-		return OnNetwork(fsys, dir)
+		return fsys.OnNetwork(dir)
 	}
 	return FindMount(MountInfo(dir)).Kind == GlusterFS
 }
@@ -37,8 +37,6 @@ const GlusterFS = "fuse.glusterfs"
 func ReplaceHalfCreated(fsys FS) FS { return replacingFS{fsys} }
 
 type replacingFS struct{ FS }
-
-func (r replacingFS) OnNetwork(dir string) bool { return OnNetwork(r.FS, dir) }
 
 func (r replacingFS) OpenFile(name string, flag Flag) (File, error) {
 	f, err := r.FS.OpenFile(name, flag)

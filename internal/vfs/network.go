@@ -26,14 +26,10 @@ func NetworkType(dir string) string {
 // Network reports whether dir is on a network volume, such as NFS, CephFS or FUSE.
 func Network(dir string) bool { return NetworkType(dir) != "" }
 
-// OnNetwork is Network for a directory of fsys. A file system that simulates or wraps a network volume says so by a method
-// OnNetwork.
-func OnNetwork(fsys FS, dir string) bool {
-	if n, ok := fsys.(interface{ OnNetwork(dir string) bool }); ok {
-		return n.OnNetwork(dir)
-	}
-	return Network(dir)
-}
+func (osFS) OnNetwork(dir string) bool { return Network(dir) }
+
+// OnNetwork implements FS.
+func (*Mem) OnNetwork(string) bool { return false }
 
 // OnCephFS reports whether dir is mounted by the kernel's CephFS client or by ceph-fuse.
 func OnCephFS(dir string) bool {

@@ -38,8 +38,6 @@ type sharingFS struct {
 	failed  func(name string)
 }
 
-func (s *sharingFS) OnNetwork(dir string) bool { return OnNetwork(s.FS, dir) }
-
 func (s *sharingFS) OpenFile(name string, flag Flag) (File, error) {
 	file, err := s.FS.OpenFile(name, flag)
 	if err != nil {

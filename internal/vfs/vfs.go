@@ -15,6 +15,7 @@ type FS interface {
 	SyncDir(dir string) error // makes creations, renames and removals in dir durable
 	Lock(name string) (Lock, error)
 	Usage(dir string) (totalBytes, usableBytes int64, err error)
+	OnNetwork(dir string) bool // any call below dir can wait for a server
 }
 
 // Flag says how a file is opened; it is always readable and writable unless ReadOnly.

@@ -30,7 +30,7 @@ type Volume struct {
 func VolumeAt(fsys FS, dir string) Volume {
 	var st unix.Statfs_t
 	inMemory := unix.Statfs(dir, &st) == nil && st.Type == unix.TMPFS_MAGIC
-	return Volume{FS: fsys, Local: (inMemory || Local(dir)) && !OnNetwork(fsys, dir)}
+	return Volume{FS: fsys, Local: (inMemory || Local(dir)) && !fsys.OnNetwork(dir)}
 }
 
 // Revalidate makes the next lookup of name ask the server whether it exists and how large it is.

@@ -32,7 +32,7 @@ func findOnDisk(in *Input, plan *Plan) (known onDisk) {
 		known.belowOffset = j.Of(plan.Key.Topic, plan.Key.Partition, plan.TopicID).EndOffset()
 	}
 	crashed := in.Mode == AtStart && plan.Stop == nil
-	if !crashed || vfs.OnNetwork(in.FS, in.Dir) { // a network client may have further caches
+	if !crashed || in.FS.OnNetwork(in.Dir) { // a network client may have further caches
 		return known
 	}
 	known.uncached = map[int64]bool{}

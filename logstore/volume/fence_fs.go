@@ -29,9 +29,6 @@ type fencedFS struct {
 
 func fenceError(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
 
-// OnNetwork implements the optional method that vfs.OnNetwork asks for.
-func (f *fencedFS) OnNetwork(dir string) bool { return vfs.OnNetwork(f.FS, dir) }
-
 func (f *fencedFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 	if err := f.guard.Err(); err != nil && flag&(vfs.Create|vfs.Truncate) != 0 {
 		return nil, fenceError("open", name, err)
