@@ -44,6 +44,8 @@ func (d downloadOf) Done() <-chan struct{} { return d }
 
 func (r *remoteBatch) Release() { r.pins.Add(-1) }
 
+func (*remoteBatch) ReadFailed() {}
+
 func (r *remoteBatch) Read(_ remotelog.Log, _ []remotelog.Segment, _, _ int64, maxBytes int, minOneBatch bool) (remotelog.Range, error) {
 	defer r.reads.Add(1)
 	select {

@@ -132,6 +132,8 @@ type fakePin struct {
 	fd     int
 }
 
+func (fakePin) ReadFailed() {}
+
 func (p fakePin) Release() {
 	if err := unix.Close(p.fd); err != nil {
 		panic(err)

@@ -68,4 +68,5 @@ func TestRequestsDoNotAllocate(t *testing.T) {
 
 type nopPin struct{}
 
-func (nopPin) Release() {}
+func (nopPin) Release()    {}
+func (nopPin) ReadFailed() {}

@@ -11,9 +11,11 @@ import (
 
 // Pin keeps the bytes of a FileRange alive. Release is called exactly once: when the range has left, or when the
 // connection or the slot has died. It may be called on an event loop and must not block.
-//
-// A Pin may also have a method ReadFailed(), which is called before Release if its range may be the reason of a failed send.
-type Pin interface{ Release() }
+type Pin interface {
+	Release()
+	// ReadFailed is called before Release if the range may be the reason of a failed send.
+	ReadFailed()
+}
 
 // FileRange is a part of a file that is sent without copying it through the heap. Its bytes are in memory.
 //

@@ -183,6 +183,8 @@ func (p *countedPin) pin() Pin {
 	return &onePin{of: p}
 }
 
+func (*onePin) ReadFailed() {}
+
 func (o *onePin) Release() {
 	if o.done.Swap(true) {
 		o.of.t.Error("a pin was released twice")

@@ -123,12 +123,8 @@ func (c *Conn) sendSome() (sent int, more bool) {
 func (c *Conn) readFailed() {
 	for s := c.head; s != nil && s.state.Load() == slotEnded; s = s.next {
 		for i := range s.entries {
-			pin := s.entries[i].file.Pin
-			if shared, ok := pin.(*sharedPin); ok {
-				pin = shared.pin
-			}
-			if listener, ok := pin.(interface{ ReadFailed() }); ok {
-				listener.ReadFailed()
+			if pin := s.entries[i].file.Pin; pin != nil {
+				pin.ReadFailed()
 			}
 		}
 	}

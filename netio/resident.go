@@ -56,6 +56,12 @@ type sharedPin struct {
 	holders atomic.Int32 // who has one may share it
 }
 
+func (p *sharedPin) ReadFailed() {
+	if p.pin != nil {
+		p.pin.ReadFailed()
+	}
+}
+
 func (p *sharedPin) Release() {
 	if p.holders.Add(-1) == 0 && p.pin != nil {
 		p.pin.Release()

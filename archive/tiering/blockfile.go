@@ -52,6 +52,9 @@ func newBlockFile(dir directory) (*blockFile, error) {
 
 func (f *blockFile) isPinned() bool { return f.references.Load() > 1 }
 
+// ReadFailed implements remotelog.Pin. The cache keeps nothing that a failed send would change.
+func (*blockFile) ReadFailed() {}
+
 // Release gives up one reference.
 func (f *blockFile) Release() {
 	if f.references.Add(-1) > 0 {

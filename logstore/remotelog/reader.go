@@ -39,7 +39,13 @@ type Range struct {
 	// nothing left to read.
 	More bool
 	// Pin keeps the descriptor and the map valid until its Release. An empty range has none.
-	Pin interface{ Release() }
+	Pin Pin
+}
+
+// Pin keeps bytes valid while they are sent. It is a netio.Pin.
+type Pin interface {
+	Release()
+	ReadFailed()
 }
 
 // Pending is the error of a read whose bytes are being downloaded.

@@ -90,7 +90,7 @@ func (s *Slice) UpperOffset() int64 {
 
 // Pin takes the pin out of the slice, so that it can be handed on without an allocation; Release on the slice does
 // nothing after it. It returns nil for an empty slice. Call TakeBuffered first.
-func (s *Slice) Pin() interface{ Release() } {
+func (s *Slice) Pin() remotelog.Pin {
 	g, block := s.segment, s.block
 	s.segment, s.block = nil, nil
 	if block != nil {
