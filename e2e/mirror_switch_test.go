@@ -46,7 +46,7 @@ func TestAddressSwitchOfEveryClient(t *testing.T) {
 // clientsOfGuide returns a client for each cell in the rows of these libraries, with the cell.
 func clientsOfGuide(t *testing.T, libraries []string) map[*runningClient]string {
 	t.Helper()
-	guide, err := os.ReadFile(fromRoot(t, "docs/mirroring.md"))
+	guide, err := os.ReadFile(fromRoot(t, "docs/reference/mirroring.md"))
 	must(t, err)
 	_, table, _ := strings.Cut(string(guide), "| Client | Producer | Classic group | KIP-848 group |")
 	clients := map[*runningClient]string{}
