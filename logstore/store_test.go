@@ -94,31 +94,7 @@ func (h *harness) stop() {
 // kill leaves everything as it is: no checkpoint, no snapshot, no clean mark.
 func (h *harness) kill() {
 	h.t.Helper()
-	s := h.s
-	s.compactor.Stop()
-	s.retrier.Stop()
-	s.compactor.Wait()
-	s.retrier.Wait()
-	s.mover.Stop()
-	s.mover.Wait()
-	s.probes.Stop()
-	s.probes.Wait()
-	s.stopShared()
-	s.janitor.Stop()
-	s.committer.Close()
-	for _, d := range s.dirs {
-		if err := d.Commits.Stop(false); err != nil {
-			h.t.Error(err)
-		}
-	}
-	for _, p := range s.All() {
-		p.Close()
-	}
-	s.segments.StopAhead()
-	s.segments.Deletions.ReleaseDue(1 << 62)
-	s.segments.Cache.RemoveObsolete()
-	s.segments.Reclaim.Flush(context.Background())
-	if err := s.unlock(); err != nil {
+	if err := h.s.kill(); err != nil {
 		h.t.Error(err)
 	}
 	h.s = nil

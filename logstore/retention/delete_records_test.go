@@ -11,14 +11,15 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/layout"
+	"kaas/logstore/logtest"
 )
 
 func TestDeleteRecords(t *testing.T) {
 	t.Parallel()
-	h := start(t)
-	p := h.partition("a", func(c *logstore.Config) { c.SegmentBytes, c.FileDeleteDelayMs = 200, 0 })
+	h := logtest.Start(t)
+	p := h.Partition("a", func(c *logstore.Config) { c.SegmentBytes, c.FileDeleteDelayMs = 200, 0 })
 	for i := range 10 {
-		put(t, p, records(fmt.Sprint(i)))
+		logtest.Put(t, p, logtest.Records(fmt.Sprint(i)))
 	}
 	if low, err := p.DeleteRecords(7); err != nil || low != 7 {
 		t.Fatalf("%d %v", low, err)
@@ -29,22 +30,22 @@ func TestDeleteRecords(t *testing.T) {
 	if low, err := p.DeleteRecords(3); err != nil || low != 7 {
 		t.Fatalf("below the start: %d %v", low, err)
 	}
-	if _, err := read(p, 6); !errors.Is(err, logstore.ErrOffsetOutOfRange) {
+	if _, err := logtest.Read(p, 6); !errors.Is(err, logstore.ErrOffsetOutOfRange) {
 		t.Fatalf("a read below the start: %v", err)
 	}
-	expect(t, p, "7", "8", "9")
-	h.crash()
-	p = h.partition("a")
-	expect(t, p, "7", "8", "9")
+	logtest.Expect(t, p, "7", "8", "9")
+	crash(t, h)
+	p = h.Partition("a")
+	logtest.Expect(t, p, "7", "8", "9")
 	if low, err := p.DeleteRecords(-1); err != nil || low != 10 {
 		t.Fatalf("%d %v", low, err)
 	}
 	if p.SizeBytes() != 0 {
 		t.Fatalf("all is deleted, and %d bytes are left", p.SizeBytes())
 	}
-	h.crash()
-	p = h.partition("a")
-	if r := put(t, p, records("next")); r.BaseOffset != 10 || p.LogStartOffset() != 10 {
+	crash(t, h)
+	p = h.Partition("a")
+	if r := logtest.Put(t, p, logtest.Records("next")); r.BaseOffset != 10 || p.LogStartOffset() != 10 {
 		t.Fatalf("%+v, start %d", r, p.LogStartOffset())
 	}
 }
@@ -53,13 +54,13 @@ func TestDeleteRecords(t *testing.T) {
 // though nobody reads what is below the start.
 func TestDeleteRecordsRemovesWholeSegments(t *testing.T) {
 	t.Parallel()
-	h := start(t, func(o *logstore.Options) { o.FS, o.Dirs = vfs.OS, []string{t.TempDir()} })
-	p := h.partition("a", func(c *logstore.Config) { c.SegmentBytes, c.FileDeleteDelayMs = 200, 0 })
+	h := logtest.Start(t, func(o *logstore.Options) { o.FS, o.Dirs = vfs.OS, []string{t.TempDir()} })
+	p := h.Partition("a", func(c *logstore.Config) { c.SegmentBytes, c.FileDeleteDelayMs = 200, 0 })
 	for i := range 10 {
-		put(t, p, records(fmt.Sprint(i)))
+		logtest.Put(t, p, logtest.Records(fmt.Sprint(i)))
 	}
 	var bases []int64
-	all := filepath.Join(h.options.Dirs[0], "a-0", "*.log")
+	all := filepath.Join(h.Options.Dirs[0], "a-0", "*.log")
 	made, err := filepath.Glob(all)
 	if err != nil {
 		t.Fatal(err)

@@ -10,55 +10,56 @@ import (
 	"kaas/internal/vfs"
 	"kaas/logstore"
 	"kaas/logstore/layout"
+	"kaas/logstore/logtest"
 )
 
 func TestRetention(t *testing.T) {
 	t.Parallel()
 	var now atomic.Int64
 	now.Store(time.Now().UnixMilli())
-	h := start(t, func(o *logstore.Options) { o.Clock = func() time.Time { return time.UnixMilli(now.Load()) } })
-	p := h.partition("a", func(c *logstore.Config) { c.SegmentBytes, c.RetentionMs, c.FileDeleteDelayMs = 200, 1000, 0 })
+	h := logtest.Start(t, func(o *logstore.Options) { o.Clock = func() time.Time { return time.UnixMilli(now.Load()) } })
+	p := h.Partition("a", func(c *logstore.Config) { c.SegmentBytes, c.RetentionMs, c.FileDeleteDelayMs = 200, 1000, 0 })
 	for i := range 10 {
-		put(t, p, stamped(now.Load()+int64(i), fmt.Sprint(i), strings.Repeat("x", 50)))
+		logtest.Put(t, p, logtest.Stamped(now.Load()+int64(i), fmt.Sprint(i), strings.Repeat("x", 50)))
 	}
-	h.store.ApplyRetention()
+	h.Store.ApplyRetention()
 	if p.LogStartOffset() != 0 {
 		t.Fatalf("nothing has expired, and the log starts at %d", p.LogStartOffset())
 	}
 	now.Add(1005) // 0 … 4 are older than a second
-	h.store.ApplyRetention()
+	h.Store.ApplyRetention()
 	if p.LogStartOffset() != 10 || p.LogEndOffset() != 20 {
 		t.Fatalf("log from %d to %d", p.LogStartOffset(), p.LogEndOffset())
 	}
 	now.Add(10_000)
-	h.store.ApplyRetention()
+	h.Store.ApplyRetention()
 	if p.LogStartOffset() != 20 || p.LogEndOffset() != 20 || p.SizeBytes() != 0 {
 		t.Fatalf("all has expired: log from %d to %d, %d bytes", p.LogStartOffset(), p.LogEndOffset(), p.SizeBytes())
 	}
-	for name, again := range map[string]func(){"stop": h.restart, "kill": h.crash} {
+	for name, again := range map[string]func(){"stop": h.Restart, "kill": func() { crash(t, h) }} {
 		again()
-		p = h.partition("a")
+		p = h.Partition("a")
 		if p.LogStartOffset() != 20 || p.LogEndOffset() != 20 {
 			t.Fatalf("%s: log from %d to %d", name, p.LogStartOffset(), p.LogEndOffset())
 		}
 	}
-	if r := put(t, p, records("next")); r.BaseOffset != 20 {
+	if r := logtest.Put(t, p, logtest.Records("next")); r.BaseOffset != 20 {
 		t.Fatalf("%+v", r)
 	}
 }
 
 func TestNoRetentionWithoutAConfiguration(t *testing.T) {
 	t.Parallel()
-	h := start(t)
-	put(t, h.partition("ledger"), records("of 1970"))
-	h.restart()
-	h.store.ApplyRetention()
-	p := h.store.Get("ledger", 0)
+	h := logtest.Start(t)
+	logtest.Put(t, h.Partition("ledger"), logtest.Records("of 1970"))
+	h.Restart()
+	h.Store.ApplyRetention()
+	p := h.Store.Get("ledger", 0)
 	if c := p.Config(); p.LogStartOffset() != 0 || c.CleanupDelete || c.CleanupCompact {
 		t.Fatalf("log start %d with %+v", p.LogStartOffset(), c)
 	}
-	h.partition("ledger")
-	if h.store.ApplyRetention(); p.LogStartOffset() != 1 {
+	h.Partition("ledger")
+	if h.Store.ApplyRetention(); p.LogStartOffset() != 1 {
 		t.Errorf("log start %d with a retention of 7 days", p.LogStartOffset())
 	}
 }
@@ -66,18 +67,18 @@ func TestNoRetentionWithoutAConfiguration(t *testing.T) {
 func TestRetentionWritesOneCheckpoint(t *testing.T) {
 	t.Parallel()
 	var written atomic.Int64
-	h := startWithFaults(t, func(op vfs.Op) error {
+	h := logtest.Start(t, logtest.WithFaults(func(op vfs.Op) error {
 		if op.Kind == vfs.OpRename && strings.Contains(op.Name, layout.RecoveryPointName) {
 			written.Add(1)
 		}
 		return nil
-	})
+	}))
 	for i := range 20 {
-		put(t, h.partition(fmt.Sprint("t", i)), records("of 1970"))
+		logtest.Put(t, h.Partition(fmt.Sprint("t", i)), logtest.Records("of 1970"))
 	}
 	written.Store(0)
-	h.store.ApplyRetention()
-	for _, p := range h.store.All() {
+	h.Store.ApplyRetention()
+	for _, p := range h.Store.All() {
 		if p.LogStartOffset() != 1 || p.SizeBytes() != 0 {
 			t.Errorf("%s starts at %d and has %d bytes", p.Topic, p.LogStartOffset(), p.SizeBytes())
 		}
@@ -93,7 +94,7 @@ func TestRetentionDeletesInSeveralPartitionsAtOnce(t *testing.T) {
 	var armed atomic.Bool
 	var arrived atomic.Int32
 	together := make(chan struct{})
-	h := startWithFaults(t, func(op vfs.Op) error {
+	h := logtest.Start(t, logtest.WithFaults(func(op vfs.Op) error {
 		renamesLog := op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, layout.LogSuffix)
 		if !armed.Load() || !renamesLog || !strings.Contains(op.Name, "/expiring") {
 			return nil
@@ -107,19 +108,19 @@ func TestRetentionDeletesInSeveralPartitionsAtOnce(t *testing.T) {
 			t.Error("the partitions were handled one after the other")
 		}
 		return nil
-	}, func(o *logstore.Options) { o.JournalBytes = 1 << 20 })
-	h.awaitJournal()
+	}), func(o *logstore.Options) { o.JournalBytes = 1 << 20 })
+	awaitJournal(t, h)
 	var parts []*logstore.Partition
 	for _, topic := range []string{"expiring1", "expiring2"} {
-		p := h.partition(topic, func(c *logstore.Config) {
+		p := h.Partition(topic, func(c *logstore.Config) {
 			c.SegmentBytes, c.RetentionBytes, c.RetentionMs = 100, 1, -1
 		})
-		put(t, p, records("expires"))
-		put(t, p, records("stays"))
+		logtest.Put(t, p, logtest.Records("expires"))
+		logtest.Put(t, p, logtest.Records("stays"))
 		parts = append(parts, p)
 	}
 	armed.Store(true)
-	h.store.ApplyRetention()
+	h.Store.ApplyRetention()
 	armed.Store(false)
 	for _, p := range parts {
 		if count := len(p.Segments().All); count != 1 {
