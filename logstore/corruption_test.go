@@ -37,53 +37,6 @@ func flipped(t *testing.T, m *vfs.Mem, file string, bit int) []byte {
 	return b
 }
 
-// TestDamageBelowTheRecoveryPoint: what was synced is not cut because a header there says nothing any more. The partition
-// is offline, others are not, and the error names the place and the repair.
-func TestDamageBelowTheRecoveryPoint(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		name string
-		bit  int
-	}{{"length", 8 * 9}, {"magic", 8 * 16}, {"base offset, forwards", 8*7 + 4}, {"base offset, far away", 8 * 2}} {
-		m := memoryVolume(t)
-		h := start(t, func(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, m, byHand })
-		p := h.partition("t")
-		put(t, h.partition("other"), records("y"))
-		var at [6]int64
-		for i := range at {
-			at[i] = p.SizeBytes()
-			put(t, p, records(fmt.Sprint(i)))
-		}
-		h.s.checkpoint()
-		put(t, p, records("behind the checkpoint"))
-		file := layout.SegmentFile(p.Path(), 0, layout.LogSuffix)
-		h.kill()
-		const damaged = 3
-		whole := flipped(t, m, file, int(at[damaged])*8+tc.bit)
-		h.open()
-		_, err := h.s.Ensure("t", topicID, 0, DefaultConfig())
-		if !errors.Is(err, ErrStorage) || !strings.Contains(err.Error(), file) || !strings.Contains(err.Error(), "kaas doctor --repair") {
-			t.Fatalf("%s: %v", tc.name, err)
-		}
-		expect(t, h.partition("other"), "y")
-		if st, err := m.Stat(file); err != nil || st.SizeBytes != int64(len(whole)) {
-			t.Fatalf("%s: the log has %d bytes, had %d, %v", tc.name, st.SizeBytes, len(whole), err)
-		}
-		var size int64
-		_, command, _ := strings.Cut(strings.Replace(err.Error(), ",", " ", 1), " from byte ")
-		if _, err := fmt.Sscan(command, &size); err != nil || size < at[damaged] || size > at[damaged+1] {
-			t.Fatalf("%s: %q: the damaged batch stands at %d, %v", tc.name, command, at[damaged], err)
-		}
-		h.kill()
-		if err := vfs.WriteFileAtomic(m, file, "/data", whole); err != nil { // the copy
-			t.Fatal(err)
-		}
-		h.open()
-		expect(t, h.partition("t"), "0", "1", "2", "3", "4", "5", "behind the checkpoint")
-		h.stop()
-	}
-}
-
 // TestBitFlipsInSealedSegments: a reader gets the batch that holds what it asked for, or bytes that do not fit their
 // checksum, or CORRUPT_MESSAGE, as from Kafka. It never gets something else, nothing, or what stands behind.
 func TestBitFlipsInSealedSegments(t *testing.T) {

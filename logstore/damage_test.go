@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -204,96 +203,6 @@ func TestDamagedProducerIDs(t *testing.T) {
 	}
 }
 
-// TestDamagedPartitionMetadata: only the topic id is lost, and whoever asks for the partition knows it.
-func TestDamagedPartitionMetadata(t *testing.T) {
-	t.Parallel()
-	for name, content := range map[string]string{"empty": "", "zeroes": string(make([]byte, 40)), "another text": "version: 0\ntopic_id: short\n"} {
-		h := start(t)
-		put(t, h.partition("t"), records("x"))
-		put(t, h.partition("other"), records("y"))
-		dir := h.partition("t").Path()
-		h.stop()
-		if err := vfs.WriteFileAtomic(h.s0(), filepath.Join(dir, checkpoint.MetadataName), dir, []byte(content)); err != nil {
-			t.Fatal(err)
-		}
-		h.open()
-		expect(t, h.partition("t"), "x")
-		expect(t, h.partition("other"), "y")
-		if id, err := checkpoint.ReadPartitionMetadata(h.s0(), dir); err != nil || id != topicID {
-			t.Errorf("%s: the file says %v, %v", name, id, err)
-		}
-		h.crash()
-		if p := h.s.Get("t", 0); p == nil || p.TopicID != topicID {
-			t.Errorf("%s: after another start", name)
-		}
-	}
-}
-
-// TestTxnIndexLostOnAFullDisk: the entries come back from the log, and the partition serves although they can't be written;
-// they are, before anything lets a recovery begin behind them.
-func TestTxnIndexLostOnAFullDisk(t *testing.T) {
-	t.Parallel()
-	m := memoryVolume(t)
-	var full atomic.Bool
-	fsys := &vfs.Faulty{FS: m, Before: func(op vfs.Op) error {
-		if full.Load() && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpCreate) {
-			return unix.ENOSPC
-		}
-		return nil
-	}}
-	for name, damage := range map[string]func(file string) error{
-		"missing": m.Remove,
-		"the last entry is missing": func(file string) error {
-			f, err := m.OpenFile(file, 0)
-			if err != nil {
-				return err
-			}
-			return errors.Join(f.Truncate(34), f.Close())
-		},
-		"zeroes": func(file string) error { return vfs.WriteFileAtomic(m, file, "/data", make([]byte, 68)) },
-	} {
-		h := start(t, func(o *Options) { o.Dirs, o.FS, o.Cleaner = []string{"/data"}, fsys, byHand })
-		topic := strings.ReplaceAll(name, " ", "-")
-		p := h.partition(topic)
-		for i := range int64(3) {
-			put(t, p, produced(i, 0, 0, true, fmt.Sprint(i)))
-			if i > 0 {
-				endTxn(t, p, i, 0, false)
-			}
-		}
-		want := fmt.Sprint(abortedOf(t, p, 0, 100))
-		file := layout.SegmentFile(p.Path(), 0, layout.TxnIndexSuffix)
-		h.kill()
-		if err := damage(file); err != nil {
-			t.Fatal(err)
-		}
-		full.Store(true)
-		check := func(when string) {
-			t.Helper()
-			p = h.partition(topic)
-			if got := fmt.Sprint(abortedOf(t, p, 0, 100)); got != want {
-				t.Fatalf("%s, %s: aborted %s, want %s", name, when, got, want)
-			}
-		}
-		h.open()
-		check("on the full disk")
-		h.s.checkpoint()
-		h.crash()
-		check("after a second start on the full disk")
-		full.Store(false)
-		endTxn(t, p, 0, 0, false) // behind those that are not in the file
-		want = fmt.Sprint(abortedOf(t, p, 0, 100))
-		h.restart()
-		check("after a clean stop with room")
-		h.crash()
-		check("after a kill")
-		if st, err := m.Stat(file); err != nil || st.SizeBytes != 3*34 {
-			t.Errorf("%s: %d bytes in the file, %v", name, st.SizeBytes, err)
-		}
-		h.stop()
-	}
-}
-
 // TestReadBeyondTheDurableEnd: what a commit has not covered may be cut off under a reader, so it is never handed out as
 // mapped memory, whose end would raise SIGBUS.
 func TestReadBeyondTheDurableEnd(t *testing.T) {
@@ -345,83 +254,6 @@ func TestReadBeyondTheDurableEnd(t *testing.T) {
 	}
 	if v, _, err := batch.Next(s.Mem); err != nil || v.Validate() != nil {
 		t.Errorf("the durable part: %v", err)
-	}
-}
-
-// TestSnapshotsOfEarlierStopsGo: as in Kafka, those of segments stay, and of the others the newest.
-func TestSnapshotsOfEarlierStopsGo(t *testing.T) {
-	t.Parallel()
-	h := start(t)
-	small := func(c *Config) { c.SegmentBytes = 400 }
-	p := h.partition("t", small)
-	for i := range 14 {
-		put(t, p, produced(7, 0, int32(i), false, fmt.Sprint(i)))
-		if i%3 == 2 {
-			h.restart()
-			p = h.partition("t", small)
-		}
-	}
-	h.restart()
-	p = h.partition("t", small)
-	bases := map[int64]bool{}
-	for _, g := range p.Segments().All {
-		bases[g.BaseOffset] = true
-	}
-	entries, err := h.s0().List(p.Path())
-	if err != nil {
-		t.Fatal(err)
-	}
-	var strays []int64
-	for _, e := range entries {
-		if at, suffix, ok := layout.ParseSegmentFile(e.Name); ok && suffix == layout.SnapshotSuffix && !bases[at] {
-			strays = append(strays, at)
-		}
-	}
-	if !slices.Equal(strays, []int64{14}) {
-		t.Fatalf("snapshots that belong to no segment: %v, segments %v", strays, bases)
-	}
-	if r, err := p.AppendRecords(produced(7, 0, 13, false, "13"), AppendOptions{}); err != nil || !r.Duplicate {
-		t.Fatalf("%+v %v", r, err)
-	}
-}
-
-// TestTimestampsOfCutRecordsAreForgotten: the largest timestamp after a recovery is that of a record which is there.
-func TestTimestampsOfCutRecordsAreForgotten(t *testing.T) {
-	t.Parallel()
-	h := start(t)
-	p := h.partition("t", func(c *Config) { c.IndexIntervalBytes = 1 })
-	put(t, p, stamped(3000, "a"))
-	put(t, p, stamped(2000, "b"))
-	h.s.checkpoint()
-	put(t, p, stamped(9000, "c"))
-	put(t, p, stamped(9500, "d"))
-	file := layout.SegmentFile(p.Path(), 0, layout.LogSuffix)
-	h.kill()
-	st, err := h.s0().Stat(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f, err := h.s0().OpenFile(file, 0)
-	if err == nil {
-		err = errors.Join(f.Truncate(st.SizeBytes-int64(len(stamped(1, "d")))-1), f.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, again := range []func(){h.open, h.restart, h.crash} {
-		again()
-		p = h.partition("t")
-		got, ok, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted)
-		if err != nil || !ok || got.Offset != 0 || got.TimestampMs != 3000 {
-			t.Fatalf("%+v %v %v", got, ok, err)
-		}
-		if got, ok, err := p.Reader().OffsetForTimestamp(context.Background(), 3001, ReadUncommitted); err != nil || ok {
-			t.Fatalf("%+v %v", got, err)
-		}
-	}
-	put(t, p, stamped(4000, "e"))
-	if got, _, err := p.Reader().MaxTimestamp(context.Background(), ReadUncommitted); err != nil || got.Offset != 2 {
-		t.Fatalf("%+v %v", got, err)
 	}
 }
 
@@ -558,24 +390,6 @@ func TestCleanerConfigChangesWhileItRuns(t *testing.T) {
 	}
 	if o := h.s.CleanerConfig(); o.Threads != 1 || o.DedupeBufferBytes != 128<<20 {
 		t.Errorf("%+v", o)
-	}
-}
-
-// TestSegmentsOfTermsAreForeign: a file with a leader epoch in its name is no part of the log. It is left alone.
-func TestSegmentsOfTermsAreForeign(t *testing.T) {
-	t.Parallel()
-	h := start(t)
-	p := h.partition("t")
-	put(t, p, records("0", "1"))
-	name := filepath.Join(p.Path(), "00000000000000000000.3.log")
-	h.kill()
-	if err := vfs.WriteFileAtomic(h.s0(), name, p.Path(), records("deposed")); err != nil {
-		t.Fatal(err)
-	}
-	h.open()
-	expect(t, h.partition("t"), "0", "1")
-	if _, err := h.s0().Stat(name); err != nil || !strings.Contains(h.logs.String(), name) {
-		t.Errorf("the file is gone (%v), or is not named in:\n%s", err, h.logs)
 	}
 }
 

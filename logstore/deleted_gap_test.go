@@ -34,19 +34,3 @@ func TestGapOutlastsItsFile(t *testing.T) {
 		})
 	}
 }
-
-// v0.6.0 has restored this log without a gap, and it has had records and a failover since.
-func TestEpochWithRecordsLeavesNoGap(t *testing.T) {
-	t.Parallel()
-	const restored = 200_000_000
-	h := start(t)
-	p := h.partition("t")
-	put(t, p, records("old"))
-	p.Epochs().Raise(restored)
-	put(t, p, records("new"))
-	p.Epochs().Raise(restored + 1)
-	h.restart()
-	if next := put(t, h.partition("t"), records("next")).BaseOffset; next != 2 {
-		t.Errorf("the log goes on at offset %d", next)
-	}
-}

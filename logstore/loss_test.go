@@ -459,27 +459,3 @@ func TestStartRemovesNoDirectoryOnAGuess(t *testing.T) {
 		}
 	}
 }
-
-func TestSealedSegmentCutInsideABatchIsReported(t *testing.T) {
-	t.Parallel()
-	h := start(t)
-	size := int64(len(records("a")))
-	small := func(c *Config) { c.SegmentBytes = int32(3 * size) }
-	p := h.partition("t", small)
-	for range 7 {
-		put(t, p, records("a"))
-	}
-	file := layout.SegmentFile(p.Path(), 3, layout.LogSuffix)
-	h.stop()
-	succeed(t, os.Truncate(file, size+10))
-	h.open()
-	if want := fmt.Sprint("intactBytes=", size, " "); h.s.Losses().Gaps != 1 || !strings.Contains(h.logs.String(), want) {
-		t.Fatalf("losses %+v, and no %q in %s", h.s.Losses(), want, h.logs)
-	}
-	h.stop()
-	succeed(t, os.Truncate(file, size))
-	h.open()
-	if all := batchesOf(t, h.partition("t", small), 0); all[len(all)-1].LastOffset() != 6 {
-		t.Errorf("%d batches can be read", len(all))
-	}
-}

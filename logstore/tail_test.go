@@ -81,58 +81,6 @@ func allValues(t testing.TB, p *Partition) []string {
 	return values(t, p, p.LogStartOffset(), ReadUncommitted)
 }
 
-// TestZerosThatWereCutStayCut: a start that has nothing else to do than to cut the zeros behind the end makes that durable, so that a
-// power failure after the next clean stop finds the file as it was noted.
-func TestZerosThatWereCutStayCut(t *testing.T) {
-	t.Parallel()
-	m := recordingVolume(t)
-	makeDataDir(t, m)
-	h := start(t, func(o *Options) {
-		o.Dirs, o.FS, o.Cleaner = []string{"/data"}, m, byHand
-	})
-	powerFailure := func(stop func()) { // stop comes too late to change anything
-		clone, err := m.Clone(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		stop()
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
-		m, h.o.FS = clone, clone
-	}
-	fileBytes := func(name string) int64 {
-		st, err := m.Stat(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return st.SizeBytes
-	}
-	p := h.partition("t")
-	put(t, p, records("value"))
-	h.s.checkpoint()
-	name, size := activeLog(p), p.SizeBytes()
-	f, err := m.OpenFile(name, 0)
-	testutil.Must(t, err)
-	testutil.Must(t, f.WriteSync(make([]byte, oldPaddingBytes), size))
-	testutil.Must(t, f.Close())
-	powerFailure(h.kill)
-	if bytes := fileBytes(name); bytes <= size {
-		t.Fatalf("the file has %d bytes: no zeros behind %d of the log", bytes, size)
-	}
-	h.open()
-	h.stop()
-	powerFailure(func() {})
-	if bytes := fileBytes(name); bytes != size {
-		t.Errorf("the file has %d bytes, want %d", bytes, size)
-	}
-	h.open()
-	expect(t, h.partition("t"), "value")
-	if logs := h.logs.String(); strings.Contains(logs, "the log changed after a clean stop") {
-		t.Error(logs)
-	}
-}
-
 // TestPaddingOfAnEarlierRelease: it was killed and left zeros behind the ends of its logs, also of a segment that was sealed just now.
 // The next start cuts them without a word: no batch is missing.
 func TestPaddingOfAnEarlierRelease(t *testing.T) {

@@ -3,8 +3,10 @@ package retention_test
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"kaas/internal/testkit/testutil"
@@ -54,7 +56,7 @@ func TestDeleteRecords(t *testing.T) {
 // though nobody reads what is below the start.
 func TestDeleteRecordsRemovesWholeSegments(t *testing.T) {
 	t.Parallel()
-	h := logtest.Start(t, func(o *logstore.Options) { o.FS, o.Dirs = vfs.OS, []string{t.TempDir()} })
+	h := logtest.Start(t, logtest.OnDisk(t))
 	p := h.Partition("a", func(c *logstore.Config) { c.SegmentBytes, c.FileDeleteDelayMs = 200, 0 })
 	for i := range 10 {
 		logtest.Put(t, p, logtest.Records(fmt.Sprint(i)))
@@ -92,4 +94,30 @@ func TestDeleteRecordsRemovesWholeSegments(t *testing.T) {
 		}
 		return err
 	})
+}
+
+func TestDeleteDelayOfNeverKeepsTheFiles(t *testing.T) {
+	t.Parallel()
+	h := logtest.Start(t)
+	rollEachBatch := func(c *logstore.Config) { c.SegmentMs, c.RetentionMs = 1, -1 }
+	kept := h.Partition("kept", rollEachBatch, func(c *logstore.Config) { c.FileDeleteDelayMs = math.MaxInt64 })
+	gone := h.Partition("gone", rollEachBatch, func(c *logstore.Config) { c.FileDeleteDelayMs = 20 })
+	has := func(p *logstore.Partition) bool {
+		entries, err := h.Options.FS.List(p.Path())
+		testutil.Must(t, err)
+		return slices.ContainsFunc(entries, func(e vfs.Entry) bool {
+			return strings.HasPrefix(e.Name, "00000000000000000000.log")
+		})
+	}
+	for _, p := range []*logstore.Partition{kept, gone} {
+		for i := range int64(3) {
+			logtest.Put(t, p, logtest.Stamped(1000+2*i, "v"))
+		}
+		_, err := p.DeleteRecords(2)
+		testutil.Must(t, err)
+	}
+	testutil.Await(t, "the end of the short delay", func() bool { return !has(gone) })
+	if !has(kept) {
+		t.Error("the files were removed")
+	}
 }

@@ -131,3 +131,47 @@ func TestRetentionDeletesInSeveralPartitionsAtOnce(t *testing.T) {
 		t.Errorf("%d segments were renamed, want 2", arrived.Load())
 	}
 }
+
+// One partition rolls a new segment whenever the janitor writes out the last one.
+func TestRetentionRunsBesideEndlessRolls(t *testing.T) {
+	t.Parallel()
+	const maxRolls = 200
+	var busy, retained *logstore.Partition
+	var rolls atomic.Int64
+	starved := make(chan bool, 1)
+	fillSegment := func(p *logstore.Partition) {
+		r, err := p.AppendRecords(logtest.Records(strings.Repeat("x", 120)), logstore.AppendOptions{})
+		if err == nil && p == retained {
+			err = logtest.Await(p, r)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	before := func(op vfs.Op) error {
+		if op.Kind != vfs.OpCreate || !strings.Contains(op.Name, "/busy-0/") || !strings.Contains(op.Name, layout.SumsSuffix) || rolls.Load() < 0 {
+			return nil
+		}
+		n := rolls.Add(1)
+		if n <= 2 {
+			fillSegment(retained)
+		}
+		if retained.LogStartOffset() > 0 || n == maxRolls {
+			rolls.Store(-1)
+			starved <- n == maxRolls
+			return nil
+		}
+		fillSegment(busy)
+		return nil
+	}
+	h := logtest.Start(t, logtest.WithFaults(before), func(o *logstore.Options) {
+		o.InitialDelayMs, o.RetentionCheckIntervalMs = 1, 1
+	})
+	busy = h.Partition("busy", func(c *logstore.Config) { c.SegmentBytes, c.RetentionMs = 200, -1 })
+	retained = h.Partition("retained", func(c *logstore.Config) { c.SegmentBytes, c.RetentionMs, c.RetentionBytes = 200, -1, 1 })
+	fillSegment(busy)
+	fillSegment(busy)
+	if <-starved {
+		t.Errorf("retention did not run during %d rolls of another partition", maxRolls)
+	}
+}

@@ -1,4 +1,4 @@
-package logstore
+package recovery_test
 
 import (
 	"bytes"
@@ -6,29 +6,32 @@ import (
 	"encoding/binary"
 	"errors"
 	"testing"
+	"time"
 
 	"kaas/codec/batch"
 	"kaas/internal/crc32c"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
+	"kaas/logstore"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
+	"kaas/logstore/logtest"
 	"kaas/logstore/producer"
 )
 
 // FuzzRecovery opens a partition whose files hold anything. It must open, serve whole and valid batches with growing
 // offsets, and go on.
 func FuzzRecovery(f *testing.F) {
-	good := bytes.Clone(records("a", "b"))
-	second := batch.View(produced(7, 0, 0, true, "c"))
+	good := bytes.Clone(logtest.Records("a", "b"))
+	second := batch.View(logtest.Produced(7, 0, 0, true, "c"))
 	second.SetBaseOffset(2)
 	third := batch.View(batch.EndTxnMarker(nil, 7, 0, false, 0, 5))
 	third.SetBaseOffset(3)
 	whole := append(append(bytes.Clone(good), second...), third...)
 	snapshot := producer.New()
 	snapshot.Apply(second, producer.Marker{}, producer.Position{Offset: 2}, 5)
-	f.Add(whole, index.EncodeOffsets([]index.OffsetEntry{{RelativeOffset: 2, Position: int32(len(good))}}), index.EncodeTimes([]index.TimeEntry{{TimestampMs: 1000, RelativeOffset: 1}}), index.EncodeAborted(AbortedTxn{ProducerID: 7, FirstOffset: 2, LastOffset: 3, LastStableOffset: 4}), snapshot.Encode(), uint8(4), uint8(1))
+	f.Add(whole, index.EncodeOffsets([]index.OffsetEntry{{RelativeOffset: 2, Position: int32(len(good))}}), index.EncodeTimes([]index.TimeEntry{{TimestampMs: 1000, RelativeOffset: 1}}), index.EncodeAborted(logstore.AbortedTxn{ProducerID: 7, FirstOffset: 2, LastOffset: 3, LastStableOffset: 4}), snapshot.Encode(), uint8(4), uint8(1))
 	f.Add(whole, []byte{}, []byte{}, []byte{}, snapshot.Encode(), uint8(3), uint8(3))
 	f.Add(whole[:len(whole)-5], []byte{1}, []byte{2}, []byte{3}, []byte{4}, uint8(0), uint8(0))
 	f.Add(append(bytes.Clone(whole), make([]byte, 4096)...), []byte{}, []byte{}, []byte{}, []byte{}, uint8(2), uint8(2))
@@ -38,7 +41,8 @@ func FuzzRecovery(f *testing.F) {
 	f.Add(flipped, index.EncodeOffsets([]index.OffsetEntry{{RelativeOffset: 2, Position: 1}}), make([]byte, 24), make([]byte, 34), []byte{}, uint8(2), uint8(1))
 	f.Add([]byte{}, []byte{}, []byte{}, []byte{}, []byte{}, uint8(200), uint8(1))
 	check := func(t *testing.T, repaired bool, log, index, timeIndex, txnIndex, snapshot []byte, point, snapshotAt uint8) {
-		fsys := memoryVolume(t)
+		fsys := vfs.NewMem()
+		t.Cleanup(func() { testutil.Must(t, fsys.Close()) })
 		if err := fsys.MkdirAll("/data/t-0"); err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +65,7 @@ func FuzzRecovery(f *testing.F) {
 		if err := points.Write(fsys, "/data", layout.RecoveryPointName); err != nil {
 			t.Fatal(err)
 		}
-		s, err := Open(context.Background(), Options{Dirs: []string{"/data"}, FS: fsys})
+		s, err := logstore.Open(context.Background(), logstore.Options{Dirs: []string{"/data"}, FS: fsys})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +80,7 @@ func FuzzRecovery(f *testing.F) {
 				errors.Is(err, batch.ErrTooLarge)
 			return point > 0 || repaired && unreadable
 		}
-		p, err := s.Ensure("t", topicID, 0, DefaultConfig())
+		p, err := s.Ensure("t", logtest.TopicID, 0, logstore.DefaultConfig())
 		if err != nil {
 			// Only damage below the recovery point, which was promised to be whole, may keep a partition closed.
 			if !mayFail(err) {
@@ -90,10 +94,10 @@ func FuzzRecovery(f *testing.F) {
 		if gaps := p.Gaps().List(); len(gaps) > 0 { // its recovery point or its snapshot shows a lost end
 			next = gaps[0].To
 		}
-		if r, err := p.AppendRecords(stamped(s.nowMs(), "next"), AppendOptions{LeaderEpoch: p.LeaderEpoch()}); err != nil || r.BaseOffset != next {
+		if r, err := p.AppendRecords(logtest.Stamped(time.Now().UnixMilli(), "next"), logstore.AppendOptions{LeaderEpoch: p.LeaderEpoch()}); err != nil || r.BaseOffset != next {
 			t.Fatalf("append at %d: %+v %v", end, r, err)
 		}
-		if _, _, err := p.Reader().OffsetForTimestamp(context.Background(), 500, ReadLogEnd); err != nil && !mayFail(err) {
+		if _, _, err := p.Reader().OffsetForTimestamp(context.Background(), 500, logstore.ReadLogEnd); err != nil && !mayFail(err) {
 			t.Fatal(err)
 		}
 		abortedOf(t, p, 0, end)
@@ -108,12 +112,17 @@ func FuzzRecovery(f *testing.F) {
 	})
 }
 
-func readAll(t *testing.T, p *Partition, checked bool) {
+func readAll(t *testing.T, p *logstore.Partition, checked bool) {
 	next := p.LogStartOffset()
 	lastIsWhole := true
 	for next < p.LogEndOffset() {
-		s, err := readAt(p, next, 1<<20, true, ReadUncommitted)
-		if !checked && errors.Is(err, ErrCorruptMessage) {
+		s, err := p.Reader().Read(logstore.ReadRequest{
+			Offset:      next,
+			MaxBytes:    1 << 20,
+			MinOneBatch: true,
+			Isolation:   logstore.ReadUncommitted,
+		})
+		if !checked && errors.Is(err, logstore.ErrCorruptMessage) {
 			return // recovery does not read all that is below the recovery point
 		}
 		if err != nil {
@@ -143,9 +152,9 @@ func readAll(t *testing.T, p *Partition, checked bool) {
 
 // isReportedAsDamaged reports whether a verifying read of s stops at position at or before it.
 // A zero-copy read returns synced batches as they are stored, damaged headers included.
-func isReportedAsDamaged(t *testing.T, p *Partition, s *Slice, at int) bool {
+func isReportedAsDamaged(t *testing.T, p *logstore.Partition, s *logstore.Slice, at int) bool {
 	intact, err := p.Reader().CopyIntact(s, make([]byte, s.Len))
-	if err != nil && !errors.Is(err, ErrCorruptMessage) {
+	if err != nil && !errors.Is(err, logstore.ErrCorruptMessage) {
 		t.Fatal(err)
 	}
 	return intact <= at
