@@ -29,8 +29,8 @@ func (r Reader) ResolveAges(nowMs, retentionMs int64) error {
 	return nil
 }
 
-// Times returns the time of a segment's first batch, and its newest time as exactly as a comparison
-// with compareMs needs it. The caller holds a reference.
+// Times returns the time of a sealed segment's first batch, and its newest time as exactly as a
+// comparison with compareMs needs it. The caller holds a reference.
 func (r Reader) Times(g *segment.Segment, compareMs int64) (firstMs, newestMs int64, err error) {
 	if err := g.Index.Load(); err != nil { // before the append lock is taken
 		return 0, 0, err
@@ -38,15 +38,16 @@ func (r Reader) Times(g *segment.Segment, compareMs int64) (firstMs, newestMs in
 	if _, err := r.olderThan(g, compareMs); err != nil {
 		return 0, 0, err
 	}
-	r.log.mu.Lock()
-	defer r.log.mu.Unlock()
-	if _, err := g.WaitedMs(0, 0); err != nil { // reads the first timestamp
+	firstMs, err = g.FirstTimestampMs()
+	if err != nil {
 		return 0, 0, err
 	}
-	if g.FirstTimestampMs < 0 {
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	if firstMs < 0 {
 		return g.Age.AppendedMs, g.NewestMs(), nil
 	}
-	return g.FirstTimestampMs, g.NewestMs(), nil
+	return firstMs, g.NewestMs(), nil
 }
 
 // LastAppendMs returns when a segment was last appended to.

@@ -62,7 +62,7 @@ func (a *appendOp) rollDue(g *segment.Segment) (bool, error) {
 	if a.Controls && memory.tooManyAborted(g) || full && memory.admitRoll(l, bytes) {
 		return true, nil
 	}
-	waitedMs, err := g.WaitedMs(a.MaxTimestamp, a.nowMs)
+	waitedMs, err := l.writer.WaitedMs(a.MaxTimestamp, a.nowMs)
 	if err != nil {
 		return false, err
 	}

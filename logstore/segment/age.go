@@ -47,22 +47,21 @@ func (g *Segment) LoadMaxTimestamp() error {
 	return nil
 }
 
-// WaitedMs is the age of the segment by the timestamp of its first batch, or by the clock if that has
-// none. The caller holds the append lock.
-func (g *Segment) WaitedMs(timestampMs, nowMs int64) (int64, error) {
-	if g.FirstTimestampMs == UnknownTimestamp {
-		f, err := g.Open()
-		if err != nil {
-			return 0, err
-		}
-		header := make([]byte, batch.HeaderBytes)
-		if _, err := f.ReadAt(header, 0); err != nil {
-			return 0, err
-		}
-		g.FirstTimestampMs = batch.View(header).MaxTimestamp()
+// FirstTimestampMs returns the largest timestamp of the first batch, and reads its header if that is
+// not known yet. The segment must not be empty. The caller holds a reference.
+func (g *Segment) FirstTimestampMs() (int64, error) {
+	if ms := g.firstTimestampMs.Load(); ms != UnknownTimestamp {
+		return ms, nil
 	}
-	if g.FirstTimestampMs >= 0 {
-		return timestampMs - g.FirstTimestampMs, nil
+	f, err := g.Open()
+	if err != nil {
+		return 0, err
 	}
-	return nowMs - g.CreatedMs, nil
+	header := make([]byte, batch.HeaderBytes)
+	if _, err := f.ReadAt(header, 0); err != nil {
+		return 0, err
+	}
+	ms := batch.View(header).MaxTimestamp()
+	g.firstTimestampMs.Store(ms)
+	return ms, nil
 }

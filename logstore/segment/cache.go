@@ -172,8 +172,9 @@ func closedCopy(g *Segment, force bool) *Segment {
 	n.Sealed.Store(true)
 	// A reader that has just acquired g, or an older copy, may have the index files mapped.
 	n.recovered, n.compacted = true, g.compacted
-	n.CreatedMs, n.Txns.HasFile = g.CreatedMs, g.Txns.HasFile
-	n.MaxTimestampMs, n.MaxTimestampAt, n.FirstTimestampMs = g.MaxTimestampMs, g.MaxTimestampAt, g.FirstTimestampMs
+	n.createdMs, n.Txns.HasFile = g.createdMs, g.Txns.HasFile
+	n.MaxTimestampMs, n.MaxTimestampAt = g.MaxTimestampMs, g.MaxTimestampAt
+	n.firstTimestampMs.Store(g.firstTimestampMs.Load())
 	n.Age, n.Linked = g.Age, g.Linked
 	n.Txns.stored.Store(g.Txns.stored.Load())
 	if n.Txns.stored.Load() == 0 { // the txnCache knows only g

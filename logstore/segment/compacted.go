@@ -46,7 +46,7 @@ func (g *Segment) TakeOver(o *Cleaned, last *Segment) {
 	g.Txns.aborted.Store(&o.Aborted)
 	g.Txns.HasFile = len(o.Aborted) > 0
 	g.MaxTimestampMs, g.MaxTimestampAt = o.MaxTimestampMs, o.MaxTimestampAt
-	g.CreatedMs = last.CreatedMs
+	g.createdMs = last.createdMs
 	g.Age = Age{AppendedMs: last.Age.AppendedMs}
 	g.compacted = true
 }

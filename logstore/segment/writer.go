@@ -22,6 +22,9 @@ import (
 type Writer struct {
 	segment         *Segment
 	bytesSinceIndex int64
+	// firstTimestampMs is Segment.FirstTimestampMs, or UnknownTimestamp. The segment gets it at the
+	// roll, which keeps an atomic store out of the appends.
+	firstTimestampMs int64
 
 	preallocateAt int64 // the size at which Preallocate is due
 	checkedBytes  int64 // the size at the last Preallocate
@@ -31,7 +34,7 @@ type Writer struct {
 
 // NewWriter continues an active segment, which has grown by bytesSinceIndex since its last index entry.
 func NewWriter(g *Segment, bytesSinceIndex int64) Writer {
-	return Writer{segment: g, bytesSinceIndex: bytesSinceIndex}
+	return Writer{segment: g, bytesSinceIndex: bytesSinceIndex, firstTimestampMs: UnknownTimestamp}
 }
 
 // Load reads what an append or a roll needs from the index files, and returns the index.
@@ -51,7 +54,23 @@ func (w *Writer) Load() (*index.Writable, error) {
 func (w *Writer) IsLoaded() bool {
 	g := w.segment
 	return g.IsOpen() && g.MaxTimestampMs != UnknownTimestamp &&
-		(g.FirstTimestampMs != UnknownTimestamp || g.SizeBytes.Load() == 0)
+		(w.firstTimestampMs != UnknownTimestamp || g.SizeBytes.Load() == 0)
+}
+
+// WaitedMs is the age of the segment by the timestamp of its first batch, or by the clock if that has
+// none. The segment must not be empty.
+func (w *Writer) WaitedMs(timestampMs, nowMs int64) (int64, error) {
+	if w.firstTimestampMs == UnknownTimestamp {
+		ms, err := w.segment.FirstTimestampMs()
+		if err != nil {
+			return 0, err
+		}
+		w.firstTimestampMs = ms
+	}
+	if w.firstTimestampMs >= 0 {
+		return timestampMs - w.firstTimestampMs, nil
+	}
+	return nowMs - w.segment.createdMs, nil
 }
 
 // OpenBuffer returns the buffer for an append at a position, or nil if the file is not open or a
@@ -115,8 +134,8 @@ func (w *Writer) BytesSinceIndex() int64 { return w.bytesSinceIndex }
 // AddBatch notes a batch that was written or buffered at a position. Call Load first.
 func (w *Writer) AddBatch(v batch.View, at int64, withIndexEntry bool) {
 	g, timestampMs := w.segment, v.MaxTimestamp()
-	if g.FirstTimestampMs == UnknownTimestamp && at == 0 {
-		g.FirstTimestampMs = timestampMs
+	if w.firstTimestampMs == UnknownTimestamp && at == 0 {
+		w.firstTimestampMs = timestampMs
 	}
 	if timestampMs > g.MaxTimestampMs {
 		g.MaxTimestampMs, g.MaxTimestampAt = timestampMs, v.LastOffset()
@@ -193,6 +212,7 @@ func (w *Writer) Roll(next *Segment, spare *Spare, fate Fate) error {
 	}
 	w.CompleteTimeIndex()
 	next.SetFile(f)
+	old.firstTimestampMs.Store(w.firstTimestampMs)
 	old.Sealed.Store(true)
 	*w = NewWriter(next, 0)
 	return nil
