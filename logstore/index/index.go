@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"sort"
 	"sync/atomic"
 
 	"kaas/codec/batch"
@@ -82,53 +83,29 @@ type Writable struct {
 
 // FloorOffset is the position of the last entry whose offset is <= relativeOffset, or 0.
 func FloorOffset(entries []OffsetEntry, relativeOffset int32) int32 {
-	lo, hi := 0, len(entries)
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		if entries[mid].RelativeOffset <= relativeOffset {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	if lo == 0 {
+	n := sort.Search(len(entries), func(i int) bool { return entries[i].RelativeOffset > relativeOffset })
+	if n == 0 {
 		return 0
 	}
-	return entries[lo-1].Position
+	return entries[n-1].Position
 }
 
 // FloorPosition is the position of the last entry that stands at or before position, or 0.
 func FloorPosition(entries []OffsetEntry, position int32) int32 {
-	lo, hi := 0, len(entries)
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		if entries[mid].Position <= position {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	if lo == 0 {
+	n := sort.Search(len(entries), func(i int) bool { return entries[i].Position > position })
+	if n == 0 {
 		return 0
 	}
-	return entries[lo-1].Position
+	return entries[n-1].Position
 }
 
 // FloorTime is the relative offset of the last entry whose timestamp is <= timestampMs, or 0.
 func FloorTime(entries []TimeEntry, timestampMs int64) int32 {
-	lo, hi := 0, len(entries)
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		if entries[mid].TimestampMs <= timestampMs {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	if lo == 0 {
+	n := sort.Search(len(entries), func(i int) bool { return entries[i].TimestampMs > timestampMs })
+	if n == 0 {
 		return 0
 	}
-	return entries[lo-1].RelativeOffset
+	return entries[n-1].RelativeOffset
 }
 
 // Mapped is one sealed index file: entries of fixed size over mapped (or read) bytes. Immutable.
@@ -139,25 +116,16 @@ type Mapped struct {
 
 // Floor returns the last entry whose key (big-endian, keyBytes wide) is <= key, or nil.
 func (m *Mapped) Floor(key int64, entryBytes, keyAt, keyBytes int) []byte {
-	lo, hi := 0, len(m.B)/entryBytes
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		var k int64
+	n := sort.Search(len(m.B)/entryBytes, func(i int) bool {
 		if keyBytes == 8 {
-			k = be64(m.B[mid*entryBytes+keyAt:])
-		} else {
-			k = int64(be32(m.B[mid*entryBytes+keyAt:]))
+			return be64(m.B[i*entryBytes+keyAt:]) > key
 		}
-		if k <= key {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	if lo == 0 {
+		return int64(be32(m.B[i*entryBytes+keyAt:])) > key
+	})
+	if n == 0 {
 		return nil
 	}
-	return m.B[(lo-1)*entryBytes : lo*entryBytes]
+	return m.B[(n-1)*entryBytes : n*entryBytes]
 }
 
 // EncodeOffsets makes the bytes of .index entries.
