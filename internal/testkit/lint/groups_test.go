@@ -40,7 +40,7 @@ func (g group) without(others ...group) group {
 var (
 	module = trees("kaas")
 
-	testkit = dirs("internal/testkit", "coord/coordtest", "kube/kubetest", "kaastest")
+	testkit = dirs("internal/testkit", "coord/coordtest", "kube/kubetest", "logstore/logtest", "kaastest")
 	drivers = dirs("e2e", "bench", "cmd/kaas-bench")
 	product = module.without(testkit, drivers)
 	// base is what knows no subsystem.

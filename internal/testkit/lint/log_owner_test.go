@@ -83,7 +83,7 @@ func listChanges(files []*sourceFile) (places []token.Position) {
 func TestOneTypeChangesTheSegmentList(t *testing.T) {
 	t.Parallel()
 	for _, place := range listChanges(sources(t)) {
-		t.Errorf("%s changes a segment list: use a method of locallog.Edit, or add one", place)
+		t.Errorf("%s changes a segment list: use a method of partition.Edit, or add one", place)
 	}
 
 	for text, refused := range map[string]bool{
