@@ -195,7 +195,7 @@ func (d Dir) writeAs(e *Entry, path string) error {
 
 func (d Dir) remove(id meta.UUID, suffixes ...string) error {
 	for _, suffix := range suffixes {
-		if err := d.FS.Remove(d.file(id, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := vfs.RemoveIfExists(d.FS, d.file(id, suffix)); err != nil {
 			return err
 		}
 	}

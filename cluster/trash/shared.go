@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"kaas/internal/vfs"
 	"kaas/meta"
 )
 
@@ -79,8 +80,5 @@ func (d Dir) Files() (files []File, err error) {
 
 // RemoveFile removes a file, unless another broker has done so.
 func (d Dir) RemoveFile(f File) error {
-	if err := d.FS.Remove(filepath.Join(d.Path, f.Name)); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return vfs.RemoveIfExists(d.FS, filepath.Join(d.Path, f.Name))
 }

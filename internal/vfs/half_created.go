@@ -3,7 +3,6 @@ package vfs
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"sync"
 
@@ -68,7 +67,7 @@ func (r replacingFS) after(name string, cause error) error {
 		return cause
 	}
 	// An earlier attempt may have left its temporary file half created too.
-	if err := r.Remove(name + ".tmp"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := RemoveIfExists(r, name+".tmp"); err != nil {
 		return errors.Join(cause, err)
 	}
 	return errors.Join(cause, WriteFileAtomic(r.FS, name, filepath.Dir(name), nil))

@@ -36,13 +36,13 @@ func Replace(fsys FS, temporary, name string, o ReplaceOptions, write func() err
 		if o.Cleanup == KeepTemporary {
 			return err
 		}
-		return errors.Join(err, removeIfExists(fsys, temporary))
+		return errors.Join(err, RemoveIfExists(fsys, temporary))
 	}
 	if err := fsys.Rename(temporary, name); err != nil {
 		if o.Cleanup != RemoveOnFailure {
 			return err
 		}
-		return errors.Join(err, removeIfExists(fsys, temporary))
+		return errors.Join(err, RemoveIfExists(fsys, temporary))
 	}
 	if o.SyncDir == "" {
 		return nil
@@ -50,9 +50,12 @@ func Replace(fsys FS, temporary, name string, o ReplaceOptions, write func() err
 	return fsys.SyncDir(o.SyncDir)
 }
 
-func removeIfExists(fsys FS, name string) error {
-	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
-		return err
+// RemoveIfExists removes files in turn, up to the first error. A missing file is no error.
+func RemoveIfExists(fsys FS, names ...string) error {
+	for _, name := range names {
+		if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	return nil
 }

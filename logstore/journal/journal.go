@@ -3,7 +3,6 @@ package journal
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"sync"
 
@@ -200,7 +199,7 @@ func remove(fsys vfs.FS, dir string, older int) error {
 		return err
 	}
 	for _, half := range []int{older, 1 - older} {
-		if err := fsys.Remove(filepath.Join(dir, Names[half])); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := vfs.RemoveIfExists(fsys, filepath.Join(dir, Names[half])); err != nil {
 			return err
 		}
 	}

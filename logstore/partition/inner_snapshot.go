@@ -2,8 +2,8 @@ package partition
 
 import (
 	"errors"
-	"io/fs"
 
+	"kaas/internal/vfs"
 	"kaas/logstore/index"
 	"kaas/logstore/layout"
 	"kaas/logstore/producer"
@@ -112,9 +112,5 @@ func (c Checkpoint) RemoveReplacedSnapshots() error {
 
 // RemoveSnapshot removes the producer snapshot at an offset, if there is one.
 func RemoveSnapshot(l *Log, offset int64) error {
-	err := l.Env.FS.Remove(layout.SegmentFile(l.Path(), offset, layout.SnapshotSuffix))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return vfs.RemoveIfExists(l.Env.FS, layout.SegmentFile(l.Path(), offset, layout.SnapshotSuffix))
 }

@@ -1,8 +1,6 @@
 package recovery
 
 import (
-	"errors"
-	"io/fs"
 	"log/slog"
 	"slices"
 
@@ -137,17 +135,10 @@ func (d *directory) unseal(g *Segment) error {
 	return d.removeFiles(g.BaseOffset, layout.SumsSuffix)
 }
 
-func removeIfExists(fsys vfs.FS, name string) error {
-	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
 // removeFiles removes those of a segment's files that exist.
 func (d *directory) removeFiles(base int64, suffixes ...string) error {
 	for _, suffix := range suffixes {
-		if err := removeIfExists(d.fs, d.file(base, suffix)); err != nil {
+		if err := vfs.RemoveIfExists(d.fs, d.file(base, suffix)); err != nil {
 			return err
 		}
 	}

@@ -88,7 +88,7 @@ func readLength(fsys vfs.FS, dir string, base, next int64) (Length, error) {
 // RemoveLength removes the length of a segment whose .log has lost its name. In the other order a crash
 // would add a deposed leader's bytes to the log.
 func RemoveLength(fsys vfs.FS, dir string, base int64) error {
-	return removeIfExists(fsys, layout.SegmentFile(dir, base, layout.LengthSuffix))
+	return vfs.RemoveIfExists(fsys, layout.SegmentFile(dir, base, layout.LengthSuffix))
 }
 
 // encodeNumbers makes one line: the version, the numbers, and the CRC-32C of what precedes it.

@@ -25,7 +25,7 @@ type scanner struct {
 // findEnd carries out one plan. changed says that it has set segments aside, and must be repeated.
 func (s *scanner) findEnd() (changed bool, err error) {
 	for _, name := range s.dir.plan.Leftovers {
-		if err := removeIfExists(s.dir.fs, name); err != nil { // a running store removes them, too
+		if err := vfs.RemoveIfExists(s.dir.fs, name); err != nil { // a running store removes them, too
 			return false, err
 		}
 	}

@@ -25,7 +25,7 @@ func RenameSegment(fsys vfs.FS, dir string, baseOffset int64, from, to string) e
 func RemoveSegment(fsys vfs.FS, dir string, baseOffset int64, suffix string) error {
 	var errs []error
 	for _, s := range layout.SegmentSuffixes {
-		errs = append(errs, removeIfExists(fsys, layout.SegmentFile(dir, baseOffset, s)+suffix))
+		errs = append(errs, vfs.RemoveIfExists(fsys, layout.SegmentFile(dir, baseOffset, s)+suffix))
 	}
 	return errors.Join(errs...)
 }

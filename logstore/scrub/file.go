@@ -46,8 +46,5 @@ func writeFile(fsys vfs.FS, dir string, segments []*segment.Segment) error {
 		return vfs.WriteFileAtomic(fsys, name, dir, checkpoint.Seal(fileVersion, f))
 	}
 	// The removal needs no sync, since Restore checks what a file says.
-	if err := fsys.Remove(name); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return vfs.RemoveIfExists(fsys, name)
 }

@@ -126,7 +126,7 @@ func (ix *Index) reindex(reason error) error {
 	if !g.Sealed.Load() {
 		return nil // written at the next checkpoint
 	}
-	if err := g.env.fs.Remove(g.name(layout.IndexSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := vfs.RemoveIfExists(g.env.fs, g.name(layout.IndexSuffix)); err != nil {
 		g.env.logger.Warn("cannot remove an invalid index", "file", g.Path(layout.IndexSuffix), "error", err)
 	}
 	return nil

@@ -156,10 +156,6 @@ func (ix *Index) RewriteFiles() error {
 // RemoveFiles frees the space of a sealed segment's offset and time indexes. If the segment stays,
 // they are rebuilt when they are needed. The caller keeps the segment in its partition's list.
 func (ix *Index) RemoveFiles() error {
-	for _, suffix := range []string{layout.IndexSuffix, layout.TimeIndexSuffix} {
-		if err := ix.segment.env.fs.Remove(ix.segment.Path(suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
+	g := ix.segment
+	return vfs.RemoveIfExists(g.env.fs, g.Path(layout.IndexSuffix), g.Path(layout.TimeIndexSuffix))
 }

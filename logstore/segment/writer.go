@@ -239,10 +239,7 @@ func (e *Env) DropSpare(s *Spare) {
 	if s == nil {
 		return
 	}
-	err := s.file.Close()
-	if removeErr := e.fs.Remove(s.name); !errors.Is(removeErr, fs.ErrNotExist) {
-		err = errors.Join(err, removeErr)
-	}
+	err := errors.Join(s.file.Close(), vfs.RemoveIfExists(e.fs, s.name))
 	if err != nil {
 		e.logger.Debug("spare file not removed; retrying at the next start", "file", s.name, "error", err)
 	}

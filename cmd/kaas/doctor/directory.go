@@ -233,7 +233,7 @@ func (r *run) readCheckpoints(s *survey, d *logDir) {
 func (r *run) remover(d *logDir, name string) func() error {
 	return func() error {
 		fsys := r.keepers[d.root]
-		return errors.Join(removeIfThere(fsys, name), fsys.SyncDir(filepath.Dir(name)))
+		return errors.Join(vfs.RemoveIfExists(fsys, name), fsys.SyncDir(filepath.Dir(name)))
 	}
 }
 

@@ -314,7 +314,7 @@ func TestSetAsideBatchesComeBack(t *testing.T) {
 	for i := range files(t, original, "t-0/*.log") {
 		dir := copyOf(t, original)
 		edit(t, files(t, dir, "t-0/*.log")[i], flip(70))
-		testutil.Must(t, removeIfThere(vfs.OS, filepath.Join(dir, layout.CleanShutdownName), filepath.Join(dir, layout.RecoveryPointName)))
+		testutil.Must(t, vfs.RemoveIfExists(vfs.OS, filepath.Join(dir, layout.CleanShutdownName), filepath.Join(dir, layout.RecoveryPointName)))
 		s, _ := openStore(t, dir, -1)
 		testutil.Must(t, s.Close(t.Context()))
 		files(t, dir, "t-0/*.damaged")

@@ -159,7 +159,7 @@ func (k *keepingFS) OpenFile(name string, flag vfs.Flag) (vfs.File, error) {
 		return k.FS.OpenFile(name, flag)
 	}
 	if flag&vfs.Truncate != 0 {
-		if err := removeIfThere(k, name); err != nil {
+		if err := vfs.RemoveIfExists(k, name); err != nil {
 			return nil, err
 		}
 	}
@@ -252,13 +252,4 @@ func (c *copyOnWrite) Truncate(size int64) error {
 		return err
 	}
 	return c.File.Truncate(size)
-}
-
-func removeIfThere(fsys vfs.FS, names ...string) error {
-	for _, name := range names {
-		if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
 }

@@ -236,7 +236,7 @@ func (c *partitionCheck) addSegment(fsys vfs.FS, p piece, transactional bool) er
 	txnIndex, txnCopy := c.file(p.from, layout.TxnIndexSuffix), c.file(p.from, layout.TxnCopySuffix)
 	rebuild := transactional && !c.plan.Has(p.from, layout.TxnIndexSuffix)
 	err := replaceFile(fsys, c.file(p.from, layout.LogSuffix), func(f vfs.File) error { return p.write(io.NewOffsetWriter(f, 0)) }, func() error {
-		err := removeIfThere(fsys, c.file(p.from, layout.IndexSuffix), c.file(p.from, layout.TimeIndexSuffix), c.file(p.from, layout.LengthSuffix))
+		err := vfs.RemoveIfExists(fsys, c.file(p.from, layout.IndexSuffix), c.file(p.from, layout.TimeIndexSuffix), c.file(p.from, layout.LengthSuffix))
 		if err == nil && rebuild {
 			err = vfs.WriteFileAtomic(fsys, txnCopy, c.path, nil)
 		}

@@ -81,7 +81,7 @@ func editBatch(t *testing.T, dir string, offset int64, change func([]byte) []byt
 }
 
 func removeSegment(t *testing.T, log string) {
-	testutil.Must(t, removeIfThere(vfs.OS, files(t, "", strings.TrimSuffix(log, "log")+"*")...))
+	testutil.Must(t, vfs.RemoveIfExists(vfs.OS, files(t, "", strings.TrimSuffix(log, "log")+"*")...))
 }
 
 var segmentDamage = map[string]func(t *testing.T, log string){
@@ -113,7 +113,7 @@ func TestRestoreLosesNothing(t *testing.T) {
 				"nothing":  func(*testing.T, string) {},
 				"a repair": func(t *testing.T, dir string) { repair(t, dir) },
 				"a start": func(t *testing.T, dir string) {
-					testutil.Must(t, removeIfThere(vfs.OS, filepath.Join(dir, layout.CleanShutdownName), filepath.Join(dir, layout.RecoveryPointName)))
+					testutil.Must(t, vfs.RemoveIfExists(vfs.OS, filepath.Join(dir, layout.CleanShutdownName), filepath.Join(dir, layout.RecoveryPointName)))
 					appendPlain(t, dir)
 				},
 			}) {

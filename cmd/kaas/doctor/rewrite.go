@@ -38,7 +38,7 @@ func (c *partitionCheck) repairSegment(fsys vfs.FS, g *segmentCheck, write func(
 		if len(names) == 0 {
 			return nil
 		}
-		return errors.Join(removeIfThere(fsys, names...), fsys.SyncDir(c.path))
+		return errors.Join(vfs.RemoveIfExists(fsys, names...), fsys.SyncDir(c.path))
 	}
 	if !g.rewrite {
 		return invalidate()
@@ -147,7 +147,7 @@ func (c *partitionCheck) recover(fsys vfs.FS, report *Report) error {
 			continue
 		}
 		offsets, times := index.EncodeOffsets(g.Index.Offsets.View()), index.EncodeTimes(g.Index.Times.View())
-		err = cmp.Or(err, removeIfThere(fsys, c.file(g.BaseOffset, layout.SumsSuffix)))
+		err = cmp.Or(err, vfs.RemoveIfExists(fsys, c.file(g.BaseOffset, layout.SumsSuffix)))
 		files(c.file(g.BaseOffset, layout.IndexSuffix), offsets)
 		files(c.file(g.BaseOffset, layout.TimeIndexSuffix), times)
 		if g.Sealed {
