@@ -93,7 +93,7 @@ func New(limitBytes int64) Budget {
 // 100,000 small versions in 1 GiB.
 //
 // The registry answers even when its share is full, with one body in each of its pools and one
-// parser in each lane. No share can borrow the memory for that.
+// parser in each lane. Work cannot borrow the memory for that; for state, see stateLimitBytes.
 func (b *Budget) AddSchemas() {
 	b.Schemas = NewShare("schemas", portion(b.LimitBytes, 3, 3))
 	b.Schemas.class, b.Schemas.pool = state, b.pool
@@ -101,7 +101,7 @@ func (b *Budget) AddSchemas() {
 	b.all = append(b.all, b.Schemas)
 	b.pool.shares = append(b.pool.shares, b.Schemas)
 	b.Schemas.overdraftBytes = portion(b.LimitBytes, 6, 2)
-	b.pool.stateBytes -= b.Schemas.overdraftBytes
+	b.pool.overdraftBytes = b.Schemas.overdraftBytes
 }
 
 // portion returns one percentage of the first 256 MiB and another of the rest. Background work

@@ -36,6 +36,8 @@ type pool struct {
 	heapBytes   int64 // the target of the garbage collector
 	kernelBytes int64 // beside the heap and a little page cache
 	marginBytes int64 // see shortfallBytes
+	// overdraftBytes is that of the schema registry, or 0.
+	overdraftBytes int64
 	// assuredRequestBytes is the size of a request for which state leaves room.
 	assuredRequestBytes int64
 	// loopBytes is what event loops keep outside of the shares. It is never lent.
@@ -102,7 +104,17 @@ func (p *pool) roomOf(s *Share) int64 {
 	if s.class == work {
 		return min(p.workBytes, p.totalBytes-heldBytes-p.shortfallBytes())
 	}
-	return min(p.stateBytes-claimedBytes, p.heapBytes-heldBytes)
+	return min(p.stateLimitBytes()-claimedBytes, p.heapBytes-heldBytes)
+}
+
+// stateLimitBytes is stateBytes without the registry's overdraft. In a broker with few partitions and
+// connections the overdraft fits into what they leave of the kernel's memory, so state keeps that part.
+func (p *pool) stateLimitBytes() int64 {
+	if p.overdraftBytes == 0 {
+		return p.stateBytes
+	}
+	objectBytes := kernelObjectBytes(p.resources.lastingBytes(), p.connections.lastingBytes())
+	return p.stateBytes - min(p.overdraftBytes, objectBytes)
 }
 
 // yieldToKernel lowers the minimum of a share of work while full sockets have the memory that it was
@@ -187,7 +199,7 @@ func (s *Share) SpareStateBytes() int64 {
 	if s == nil || s.pool == nil {
 		return 0
 	}
-	bytes := s.pool.stateBytes
+	bytes := s.pool.stateLimitBytes()
 	for _, other := range s.pool.shares {
 		if other.class == state || other.class == cache {
 			bytes -= other.claimedBytes()
@@ -290,10 +302,15 @@ func (p *pool) shortfallBytes() int64 {
 	return max(p.kernelEstimateBytes()+p.marginBytes-p.kernelBytes, 0)
 }
 
+// kernelObjectBytes estimates the kernel's objects from the heap that their owners count. A partition
+// has about 5 KB of inodes and files, and a connection a socket of 4 KB.
+func kernelObjectBytes(resourceBytes, connectionBytes int64) int64 {
+	return resourceBytes/4*7 + connectionBytes/4*3
+}
+
 func (p *pool) kernelEstimateBytes() int64 {
 	connections := p.connections.UsedBytes()
-	// A partition has about 5 KB of inodes and files, and a connection a socket of 4 KB.
-	objects := p.resources.UsedBytes()/4*7 + connections/4*3
+	objects := kernelObjectBytes(p.resources.UsedBytes(), connections)
 	// The buffers of many sockets fill faster than the heap can shrink, so they count in advance.
 	expected := min(2*connections, p.sockets.PlannedBytes()/2*3)
 	return objects + max(expected, p.socketBytes())

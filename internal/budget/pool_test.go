@@ -147,9 +147,20 @@ func TestRequestsYieldToFullSockets(t *testing.T) {
 	}
 }
 
+func TestFewPartitionsLeaveRoomForTheRegistrysWork(t *testing.T) {
+	t.Parallel()
+	b := New(256 << 20)
+	aloneBytes := b.Groups.LimitBytes()
+	b.AddSchemas()
+	if lostBytes := aloneBytes - b.Groups.LimitBytes(); lostBytes != b.Schemas.MinimumBytes() {
+		t.Errorf("groups lose %d bytes, and the registry's minimum is %d", lostBytes, b.Schemas.MinimumBytes())
+	}
+}
+
 func TestStateLeavesRoomForTheRegistrysWork(t *testing.T) {
 	t.Parallel()
 	b := New(256 << 20)
+	b.Resources.Take(10 << 20)
 	aloneBytes := b.Groups.LimitBytes()
 	b.AddSchemas()
 	if leftBytes := aloneBytes - b.Groups.LimitBytes() - b.Schemas.MinimumBytes(); leftBytes < 15<<20 {
@@ -205,7 +216,7 @@ func TestWorkInAShareOfStateDisplacesNothing(t *testing.T) {
 	b.AddSchemas()
 	producers, groups := b.Producers.LimitBytes(), b.Groups.LimitBytes()
 	b.Schemas.TakeWork(40 << 20)
-	if !b.Connections.TryTakeWork(20<<20) || b.Connections.TryTakeWork(20<<20) {
+	if !b.Connections.TryTakeWork(30<<20) || b.Connections.TryTakeWork(30<<20) {
 		t.Error("work is not bounded by the limit of its share")
 	}
 	if b.Producers.LimitBytes() != producers || b.Groups.LimitBytes() != groups {
