@@ -70,6 +70,7 @@ type fileChange struct {
 	object     meta.Object
 
 	documents []parsedDocument
+	written   *resourceFile
 	err       error
 }
 
@@ -253,12 +254,8 @@ func (s *Store) writeFiles(changes []*fileChange) {
 		err := s.fs.SyncDir(dir)
 		for _, change := range inDir {
 			if change.err = err; err == nil && !change.remove {
-				file := &resourceFile{sum: sha256.Sum256([]byte(change.text)), documents: change.documents, identity: fileIdentity(s.fs, change.path)}
-				file.setGood(change.text)
-				if entry, err := s.fs.Stat(change.path); err == nil {
-					file.sizeBytes, file.modifiedMs = entry.SizeBytes, entry.ModifiedMs
-				}
-				s.files[change.path] = file
+				change.written.setGood(change.text)
+				s.files[change.path] = change.written
 			}
 		}
 	}
@@ -302,8 +299,19 @@ func (s *Store) replace(change *fileChange) error {
 		delete(s.files, change.path)
 		return nil
 	}
-	before := s.files[change.path]
-	return vfs.Replace(s.fs, tempName(change.path), change.path, vfs.ReplaceOptions{}, func() error {
-		return stillAsRead(s.fs, change.path, before)
-	})
+	// The staged file is described before it has its name. Afterwards that could be a user's edit,
+	// which would then count as seen.
+	temp := tempName(change.path)
+	entry, err := s.fs.Stat(temp)
+	if err == nil {
+		change.written = &resourceFile{
+			sum: sha256.Sum256([]byte(change.text)), documents: change.documents,
+			identity: fileIdentity(s.fs, temp), sizeBytes: entry.SizeBytes, modifiedMs: entry.ModifiedMs,
+		}
+		err = replaceUnchanged(s.fs, change.path, s.files[change.path], change.written)
+	}
+	if err != nil {
+		return errors.Join(err, vfs.RemoveIfExists(s.fs, temp))
+	}
+	return nil
 }

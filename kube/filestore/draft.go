@@ -35,7 +35,7 @@ func (s *Store) draftOf(key resourceKey) (*draft, int, error) {
 			return nil, 0, unavailable(key, err)
 		}
 		if file == nil || sha256.Sum256(content) != file.sum {
-			return nil, 0, fmt.Errorf("%s: %s was changed concurrently: %w", key, path, meta.ErrConflict)
+			return nil, 0, fmt.Errorf("%s: %w", key, changedConcurrently(path))
 		}
 		d = &draft{segments: splitDocuments(string(content)), sizeBytes: len(content), change: fileChange{path: path}}
 		s.drafts[path] = d

@@ -616,22 +616,6 @@ func (s *Store) writable() error {
 	return nil
 }
 
-// stillAsRead refuses to replace a file that its user wrote in the milliseconds
-// since it was read: the writer gets a conflict, and the edit is taken in by the
-// next scan.
-func stillAsRead(fsys vfs.FS, path string, known *resourceFile) error {
-	content, err := readFile(fsys, path, limits.ResourceFileBytes)
-	switch {
-	case known == nil && errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err == nil && known != nil && sha256.Sum256(content) == known.sum:
-		return nil
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return err
-	}
-	return fmt.Errorf("%s was changed concurrently: %w", path, meta.ErrConflict)
-}
-
 // storeFile writes a file and remembers it as seen, so that the next scan finds
 // nothing new in it.
 // +checklocks:s.writeMu
