@@ -193,8 +193,5 @@ func (k *SecretKeys) retain(uids map[string]bool) {
 }
 
 func (k *SecretKeys) signal() {
-	select {
-	case k.changed <- struct{}{}:
-	default:
-	}
+	parallel.Signal(k.changed)
 }

@@ -25,6 +25,7 @@ import (
 
 	"kaas/internal/budget"
 	"kaas/internal/clock"
+	"kaas/internal/parallel"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -137,7 +138,7 @@ func (c *Copier) Start(storage Storage) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	c.running.Go(func() {
-		c.supervise(ctx, func() { c.maintain(ctx) }, func(trouble) { signal(c.wakeLocal) })
+		c.supervise(ctx, func() { c.maintain(ctx) }, func(trouble) { parallel.Signal(c.wakeLocal) })
 	})
 	if c.first != nil {
 		c.running.Go(func() { c.followSource(ctx) })
@@ -156,7 +157,7 @@ func (c *Copier) Stop() {
 // Wake says that Options.Logs has changed. It does not block.
 func (c *Copier) Wake() {
 	c.woken.Store(true)
-	signal(c.wakeLocal)
+	parallel.Signal(c.wakeLocal)
 }
 
 // CopiedBytes counts the bytes of batches that were received from the source.
@@ -211,7 +212,7 @@ func (c *Copier) matchLogs() map[*logstore.Partition]*partition {
 		p := c.partitions[l.Log]
 		if p == nil {
 			p = newPartition(l.Log, c.o.Logger)
-			signal(c.wakeWatcher)
+			parallel.Signal(c.wakeWatcher)
 		}
 		p.planned.Store(l.Planned)
 		p.promote.Store(l.Promote)
@@ -224,13 +225,6 @@ func (c *Copier) matchLogs() map[*logstore.Partition]*partition {
 	}
 	c.partitions = next
 	return next
-}
-
-func signal(wake chan struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
 }
 
 // await waits for a signal, or for the timeout unless that is 0. It is false if ctx has ended.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/internal/crc32c"
+	"kaas/internal/parallel"
 )
 
 // One connection carries at most the source's send buffer in each round trip: about 4 MiB with
@@ -91,7 +92,7 @@ func (w *watcher) noteResponse(id fetcherID, sizeBytes int) {
 	w.divided[id.node] = true
 	w.o.Logger.Info("a broker of the source is distant; fetching from it over several connections",
 		"broker", id.node, "round_trip", took, "connections", distantFetchers)
-	signal(w.wakeWatcher)
+	parallel.Signal(w.wakeWatcher)
 }
 
 // fairBytes is the size of a response with which no fetcher has to wait for memory. The brokers of
@@ -128,6 +129,6 @@ func (w *watcher) connectFetcher(ctx context.Context, id fetcherID) *source {
 	defer w.routesMu.Unlock()
 	w.divided[id.node] = false
 	delete(w.routes, id)
-	signal(w.wakeWatcher)
+	parallel.Signal(w.wakeWatcher)
 	return nil
 }

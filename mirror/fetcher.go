@@ -10,6 +10,7 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/internal/contain"
+	"kaas/internal/parallel"
 )
 
 const (
@@ -145,7 +146,7 @@ func (f *fetcher) apply(positions []*position, on connection) (more bool) {
 		if t != (trouble{}) {
 			at.fetchFailed(t)
 			if at.got != nil && at.got.ErrorCode != 0 && at.progress().failures <= quickRetries {
-				signal(f.wakeWatcher) // the leader may have moved
+				parallel.Signal(f.wakeWatcher) // the leader may have moved
 			}
 			continue
 		}
@@ -172,5 +173,5 @@ func (f *fetcher) failAll(ctx context.Context, positions []*position, t trouble)
 		at.fetchFailed(t)
 		at.update(func(k *progress) { k.unreachable, k.steady = true, false })
 	}
-	signal(f.wakeWatcher)
+	parallel.Signal(f.wakeWatcher)
 }

@@ -122,7 +122,7 @@ func (c *Copier) promote(p *partition) error {
 	if err := promote(); err != nil {
 		return err
 	}
-	signal(c.wakeWatcher) // it finds what the source has beyond the promotion
+	parallel.Signal(c.wakeWatcher) // it finds what the source has beyond the promotion
 	m := p.log.Mirror().File
 	p.logger.Info("mirrored partition promoted", "offset", m.PromotedAt, "abortedTransactions", len(m.Aborted))
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"kaas/auth/sasl"
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/kube/cache"
 	"kaas/meta/config"
 	"kaas/obs"
@@ -56,10 +57,7 @@ func (d *dynamicSecurity) start(ctx context.Context) error {
 
 // signal tells follow that the dynamic configuration may have changed. It does not block.
 func (d *dynamicSecurity) signal() {
-	select {
-	case d.changed <- struct{}{}:
-	default:
-	}
+	parallel.Signal(d.changed)
 }
 
 // follow applies changes that come from resources. It has a goroutine of its own, because the

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"kaas/archive/bucket"
+	"kaas/internal/parallel"
 )
 
 // archiveDirectBytes is the size from which a partition's first upload runs beside the rounds.
@@ -87,10 +88,7 @@ func (t *term) startJob(p *tracked, j *job) {
 			<-t.gatherers
 		}
 		if j.finish(err); awaited && t.firstUploads.Add(-1) == 0 {
-			select {
-			case t.uploaded <- struct{}{}:
-			default:
-			}
+			parallel.Signal(t.uploaded)
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/internal/objstore"
+	"kaas/internal/parallel"
 	"kaas/logstore/remotelog"
 	"kaas/obs"
 )
@@ -528,10 +529,7 @@ func (c *Cache) drop(e *entry, p *pass) {
 
 // kick makes the scheduler run a pass.
 func (c *Cache) kick() {
-	select {
-	case c.kicked <- struct{}{}:
-	default:
-	}
+	parallel.Signal(c.kicked)
 }
 
 type semaphore chan struct{}

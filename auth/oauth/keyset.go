@@ -12,6 +12,7 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 )
 
 // jwksRefetchInterval is the shortest time between two reads of a key set that tokens with an
@@ -141,10 +142,7 @@ func (k *keySet) await(ctx context.Context, header jose.Header) {
 	ctx, cancel := context.WithTimeout(ctx, limits.JWKSWait)
 	defer cancel()
 	for s := k.current.Load(); len(s.matching(header)) == 0 && s.begunAt.Before(askedAt); s = k.current.Load() {
-		select {
-		case k.wanted <- struct{}{}:
-		default:
-		}
+		parallel.Signal(k.wanted)
 		select {
 		case <-s.replaced:
 		case <-ctx.Done():

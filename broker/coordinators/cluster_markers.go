@@ -8,6 +8,7 @@ import (
 	"kaas/broker/errcode"
 	"kaas/cluster/assignment"
 	"kaas/coord/txn"
+	"kaas/internal/parallel"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/netio/peer"
@@ -51,10 +52,7 @@ func (c *cluster) writeMarkers(job markerJob) {
 	c.mu.Lock()
 	c.jobs = append(c.jobs, job)
 	c.mu.Unlock()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	parallel.Signal(c.wake)
 }
 
 // routeMarkers reads the assignment once for all jobs that wait. The jobs that are left at the end

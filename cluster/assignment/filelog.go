@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/internal/vfs"
 	"kaas/obs"
 )
@@ -154,7 +155,7 @@ func (l *FileLog) Update(ctx context.Context, change func(*Change) error) (*Stat
 // Hurry implements Log.
 func (l *FileLog) Hurry() (stop func()) {
 	l.hurried.Add(1)
-	signal(l.wake)
+	parallel.Signal(l.wake)
 	return sync.OnceFunc(func() { l.hurried.Add(-1) })
 }
 

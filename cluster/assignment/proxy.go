@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/netio/peer"
 )
 
@@ -88,7 +89,7 @@ func (l *FileLog) Connect(peers Peers, self IncarnationID) {
 
 // BypassProxy makes the log read the volume now, and until the controller has answered again. It
 // does not block.
-func (l *FileLog) BypassProxy() { signal(l.bypass) }
+func (l *FileLog) BypassProxy() { parallel.Signal(l.bypass) }
 
 // isProxy reports whether this broker is the controller in a state.
 func (l *FileLog) isProxy(state *State) bool {
@@ -106,12 +107,5 @@ func (l *FileLog) announce() {
 			// The result does not matter: a broker that misses this learns it from the next poll.
 			l.send(other.PeerAddress, proxyRequest{Action: actionChanged})
 		}
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/cluster/sharedvolume"
+	"kaas/internal/parallel"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -99,7 +100,7 @@ func Start(o Options) *Controller {
 }
 
 // TopicsChanged says that WantedTopics has a new result. It does not block.
-func (c *Controller) TopicsChanged() { signal(c.topicsChanged) }
+func (c *Controller) TopicsChanged() { parallel.Signal(c.topicsChanged) }
 
 // Stop releases the controller's Lease if this broker holds it. It may be called more than once.
 func (c *Controller) Stop() {

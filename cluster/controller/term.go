@@ -12,6 +12,7 @@ import (
 	"kaas/cluster/assignment"
 	"kaas/cluster/sharedvolume"
 	"kaas/internal/clock"
+	"kaas/internal/parallel"
 	"kaas/obs"
 )
 
@@ -209,7 +210,7 @@ func (t *term) readSizes(ctx context.Context) {
 		// A partition that its new holder has not reported yet keeps its size, or it would look empty.
 		mergeSizes(sizes, *t.sizes.Load(), state, func(assignment.Partition) bool { return true })
 		t.sizes.Store(&sizes)
-		signal(t.replan)
+		parallel.Signal(t.replan)
 	}
 }
 
@@ -226,12 +227,5 @@ func mergeSizes(into, from sharedvolume.Sizes, state *assignment.State, accept f
 			}
 			into[id][index] = bytes
 		}
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"kaas/cluster/trash"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/kube/cache"
 	"kaas/logstore"
 	"kaas/meta"
@@ -134,10 +135,7 @@ func (m *Manager) Stop() {
 
 // TopicsChanged is told of each change of the cache's topics. It does not block.
 func (m *Manager) TopicsChanged() {
-	select {
-	case m.cacheChanged <- struct{}{}:
-	default:
-	}
+	parallel.Signal(m.cacheChanged)
 }
 
 // errNotYet says that a step waits for another part of this broker, which is no fault.

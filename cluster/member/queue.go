@@ -8,6 +8,7 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/clock"
+	"kaas/internal/parallel"
 )
 
 const (
@@ -97,10 +98,7 @@ func newQueue(m *Member, s steps) *queue {
 
 // rescan makes the queue look at all partitions, after a change that the assignment does not show.
 func (q *queue) rescan() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
+	parallel.Signal(q.wake)
 }
 
 // changedTopics calls visit for the topics of next that differ from previous, which may be nil.

@@ -1,5 +1,6 @@
 // Package parallel runs a bounded number of calls at a time. Unlike with a plain errgroup.Group,
 // the caller learns the error of every call, as a batch of partitions or resources requires.
+// Signal wakes a goroutine that works in the background.
 package parallel
 
 import "golang.org/x/sync/errgroup"

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -132,10 +133,7 @@ func (r *requester) set(name string, wanted *request) {
 		return
 	}
 	r.pending[name] = wanted
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	parallel.Signal(r.wake)
 }
 
 func (r *requester) run(ctx context.Context) {

@@ -14,6 +14,7 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/internal/vfs"
 	"kaas/kube"
 	"kaas/meta"
@@ -136,10 +137,7 @@ func (r *Reader) take(shard int, s *secret) bool {
 }
 
 func (r *Reader) markUnsaved() {
-	select {
-	case r.unsaved <- struct{}{}:
-	default:
-	}
+	parallel.Signal(r.unsaved)
 }
 
 // Watch implements auth.DerivedKeys. It also keeps the file up to date.

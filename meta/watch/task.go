@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"kaas/internal/parallel"
 )
 
 // Task is recurring work that runs on the loop's goroutine, such as a retry of failed writes. A task
@@ -27,10 +29,7 @@ func (l *Loop) NewTask(work func(ctx context.Context)) *Task {
 // before the task starts lead to one run.
 func (t *Task) Trigger() {
 	t.due.Store(true)
-	select {
-	case t.loop.taskDue <- struct{}{}:
-	default:
-	}
+	parallel.Signal(t.loop.taskDue)
 }
 
 // Schedule makes the task due after the delay. A task that is already scheduled keeps its time, so

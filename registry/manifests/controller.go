@@ -10,6 +10,7 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/meta"
 	"kaas/meta/watch"
 	"kaas/registry"
@@ -103,10 +104,7 @@ func (c *Controller) apply(_ context.Context, events iter.Seq[meta.Event]) {
 
 func (c *Controller) publish() {
 	c.subjects.plan.Store(newPlan(c.resources))
-	select {
-	case c.changed <- struct{}{}:
-	default:
-	}
+	parallel.Signal(c.changed)
 }
 
 func (c *Controller) run(ctx context.Context, w *worker) {

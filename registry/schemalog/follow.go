@@ -6,6 +6,7 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/internal/contain"
+	"kaas/internal/parallel"
 	"kaas/registry"
 	"kaas/registry/state"
 )
@@ -56,10 +57,7 @@ func (l *Log) startRound() *round {
 }
 
 func (l *Log) trigger() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	parallel.Signal(l.wake)
 }
 
 // follow runs the rounds until Close.

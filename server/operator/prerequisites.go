@@ -22,6 +22,7 @@ import (
 	"kaas/cluster/lease"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/kube/client"
 	"kaas/kube/crd"
 	"kaas/meta"
@@ -144,10 +145,7 @@ func (c *checker) watchResponses(next http.RoundTripper) http.RoundTripper {
 			return response, err // these lists may fail for good, and a check would not look at them
 		}
 		if err != nil || slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, response.StatusCode) {
-			select {
-			case c.suspect <- struct{}{}:
-			default:
-			}
+			parallel.Signal(c.suspect)
 		}
 		return response, err
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/kube"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -130,10 +131,7 @@ func (s *memoryStore) UpdateStatus(_ context.Context, object meta.Object) (meta.
 		s.ready[nameOf(object)] = *ready
 		s.mu.Unlock()
 	}
-	select {
-	case s.written <- struct{}{}:
-	default:
-	}
+	parallel.Signal(s.written)
 	return object.Clone(), nil
 }
 
