@@ -72,12 +72,7 @@ func (a *Admin) retryConflict(ctx context.Context, attempts int) bool {
 		return false
 	}
 	pause := rand.N(time.Duration(min(attempts, adminConflictRetries)) * adminConflictBackoff)
-	a.pool.Park(func() {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
-	})
+	a.pool.Park(func() { clock.Sleep(ctx, pause) })
 	return true
 }
 

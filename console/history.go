@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/internal/limits"
 )
@@ -111,9 +112,7 @@ func (c *Console) sample(sampled chan struct{}) {
 		if !isClosed(sampled) {
 			close(sampled)
 		}
-		select {
-		case <-time.After(wait - time.Since(began)):
-		case <-c.ctx.Done():
+		if !clock.Sleep(c.ctx, wait-time.Since(began)) {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"kaas/console/records"
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 	"kaas/internal/contain"
 )
 
@@ -158,10 +159,7 @@ func (s *scan) rest() {
 	}
 	if worked := time.Since(s.rested); worked >= consoleSearchSlice {
 		began, due := time.Now(), consoleSearchRests*worked-s.overslept
-		select {
-		case <-time.After(min(due, time.Until(s.deadline))):
-		case <-s.ctx.Done():
-		}
+		clock.Sleep(s.ctx, min(due, time.Until(s.deadline)))
 		s.rested = time.Now()
 		s.overslept = min(max(s.rested.Sub(began)-due, 0), consoleSearchRests*consoleSearchSlice)
 	}

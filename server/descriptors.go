@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kaas/internal/budget"
+	"kaas/internal/clock"
 	"kaas/meta"
 )
 
@@ -68,10 +69,8 @@ func (s *Server) followPartitions(plan *descriptorPlan) {
 		for s.images.Await(ctx, func(image *meta.Image) bool { return image != seen }) == nil {
 			seen = s.images.Load()
 			s.network.LimitDescriptors(plan.connections(seen))
-			select {
-			case <-ctx.Done():
+			if !clock.Sleep(ctx, descriptorPlanPause) {
 				return
-			case <-time.After(descriptorPlanPause):
 			}
 		}
 	}()

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"kaas/auth"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/kube/cache"
 	"kaas/kube/prefixes"
@@ -90,10 +90,8 @@ func createInternalTopics(ctx context.Context, s *Server) {
 			return
 		}
 		warnings.Warn(s.logger, "the internal topics cannot be created; groups and transactions wait for them", "error", err)
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, limits.ResourceCacheRetry) {
 			return
-		case <-time.After(limits.ResourceCacheRetry):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
+	"kaas/internal/clock"
 	"kaas/kube/client"
 	"kaas/meta/config"
 )
@@ -89,9 +90,7 @@ func awaitNodeID(ctx context.Context, client *client.Client, cfg *config.Broker,
 			waiting(fmt.Sprintf("duplicate node.id %d: a broker on %s has it and renews its Lease; stop one of the two, or give this one another node.id",
 				cfg.NodeID, last.Broker.Host))
 		}
-		select {
-		case <-time.After(heartbeat / 2):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, heartbeat/2) {
 			return ctx.Err()
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"kaas/internal/clock"
 	"kaas/kube/client"
 	"kaas/meta/config"
 )
@@ -40,9 +41,7 @@ func Running(ctx context.Context, client *client.Client, cfg *config.Broker) (_ 
 		if !held || now.After(until) {
 			return Broker{}, false, nil
 		}
-		select {
-		case <-time.After(heartbeat / 2):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, heartbeat/2) {
 			return Broker{}, false, context.Cause(ctx)
 		}
 	}

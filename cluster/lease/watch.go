@@ -9,6 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"kaas/internal/clock"
 	"kaas/obs"
 )
 
@@ -20,10 +21,7 @@ func (l *Lease) watch(ctx context.Context) {
 		if err := l.watchOnce(ctx); err != nil && ctx.Err() == nil {
 			warnings.Warn(l.options.Logger, "cannot watch the brokers' Leases; this broker cannot act as the controller meanwhile", "error", err)
 		}
-		select {
-		case <-time.After(l.heartbeat):
-		case <-ctx.Done():
-		}
+		clock.Sleep(ctx, l.heartbeat)
 	}
 }
 

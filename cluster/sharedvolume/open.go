@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kaas/cluster/assignment"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -99,10 +100,8 @@ func retry(ctx context.Context, o Options, step func() error) error {
 		}
 		o.Waiting(err.Error())
 		warnings.Warn(o.Logger, "waiting for a volume", "reason", err)
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, volumeRetry) {
 			return fmt.Errorf("%w: %w", err, ctx.Err())
-		case <-time.After(volumeRetry):
 		}
 	}
 }

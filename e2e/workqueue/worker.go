@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/faults/history"
+	"kaas/internal/clock"
 )
 
 // worker is a share consumer that sends each request once, so it knows when a fetch began and what became of an
@@ -37,7 +38,7 @@ func (q *Queue) Work(ctx context.Context, name string, client *kgo.Client, nodeI
 	id := uuid.New()
 	w := &worker{Queue: q, name: name, member: base64.RawURLEncoding.EncodeToString(id[:]), to: client.SeedBrokers()[0], nodeID: nodeID}
 	w.random = q.newRandom(name)
-	for last := ""; pause(ctx, q.Pace); {
+	for last := ""; clock.Sleep(ctx, q.Pace); {
 		err := w.step(ctx)
 		if err == nil {
 			continue

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/e2e/faults/history"
+	"kaas/internal/clock"
 )
 
 // Settings returns the broker keys that a queue needs.
@@ -142,7 +143,7 @@ func (q *Queue) Consume(ctx context.Context, name string, options ...kgo.Opt) er
 		return err
 	}
 	defer client.Close()
-	for pause(ctx, q.Pace) {
+	for clock.Sleep(ctx, q.Pace) {
 		fetches := client.PollFetches(ctx)
 		fetches.EachError(func(_ string, partition int32, err error) { q.Trace("%s: partition %d: %v", name, partition, err) })
 		results.Clear()
@@ -173,12 +174,4 @@ func flush(ctx context.Context, client *kgo.Client) (flushed bool) {
 		cancel()
 	}
 	return flushed
-}
-
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

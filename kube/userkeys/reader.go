@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kaas/auth"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 	"kaas/internal/parallel"
 	"kaas/internal/vfs"
@@ -159,10 +160,7 @@ func (r *Reader) Watch(ctx context.Context, changed func()) {
 			failing = r.save(failing)
 		case <-ctx.Done():
 		}
-		select {
-		case <-time.After(keysSaveInterval):
-		case <-ctx.Done():
-		}
+		clock.Sleep(ctx, keysSaveInterval)
 	}
 	watches.Wait()
 	if len(r.unsaved) > 0 {
