@@ -98,12 +98,7 @@ func (n *takenNames) collision(name string) string {
 }
 
 func hasFolded(name string) bool {
-	for i := range len(name) {
-		if name[i] == '.' || name[i] == '_' {
-			return true
-		}
-	}
-	return false
+	return strings.ContainsAny(name, "._")
 }
 
 // newTopicResource is the resource of a topic with all its counts decided.

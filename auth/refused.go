@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -47,9 +48,7 @@ func salvageACL(entry any) []ACL {
 		return value
 	}
 	acl := ACL{Permission: PermissionAllow, Host: text(mapping, "host"), Resource: Resource{Name: text(resource, "name"), Pattern: PatternLiteral}}
-	if acl.Host == "" {
-		acl.Host = Wildcard
-	}
+	acl.Host = cmp.Or(acl.Host, Wildcard)
 	if mayBePrefix(mapping, resource) && acl.Resource.Name != Wildcard {
 		acl.Resource.Pattern = PatternPrefixed
 	}

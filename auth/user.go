@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -338,9 +339,7 @@ func (t *aclText) parse() (ACL, error) {
 		return acl, fmt.Errorf("resource.patternType is %q; valid values are literal and prefix", t.pattern)
 	}
 	if acl.Resource.Type == ResourceCluster {
-		if acl.Resource.Name == "" {
-			acl.Resource.Name = ClusterName
-		}
+		acl.Resource.Name = cmp.Or(acl.Resource.Name, ClusterName)
 		if acl.Resource.Name != ClusterName && acl.Resource.Name != Wildcard {
 			return acl, fmt.Errorf("resource.name is %q; the cluster's is %s", acl.Resource.Name, ClusterName)
 		}
@@ -497,10 +496,8 @@ func AddBindings(resource *meta.KafkaUser, bindings []Binding) (changed bool, er
 
 func holds(acls []ACL, at []int, op Operation) bool {
 	for _, i := range at {
-		for _, have := range acls[i].Operations {
-			if have == op {
-				return true
-			}
+		if slices.Contains(acls[i].Operations, op) {
+			return true
 		}
 	}
 	return false

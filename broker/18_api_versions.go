@@ -92,8 +92,7 @@ func (b *Broker) apiVersions(r *codec.Request) {
 		body = served.Bodies[r.Version]
 		if r.Version >= 3 {
 			err := b.identify(r)
-			var refused *kerr.Error
-			if errors.As(err, &refused) {
+			if refused, ok := errors.AsType[*kerr.Error](err); ok {
 				response := kmsg.NewPtrApiVersionsResponse()
 				response.ErrorCode = refused.Code
 				r.Respond(response)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,9 +90,7 @@ func (t *autoCreator) InternalResource(name string, partitions int32) *meta.Kafk
 	topic := meta.NewKafkaTopic(name)
 	topic.Metadata.Labels = map[string]string{meta.InternalLabel: "true"}
 	configured, overrides := t.settings(name)
-	if partitions == 0 {
-		partitions = configured
-	}
+	partitions = cmp.Or(partitions, configured)
 	topic.Spec.Partitions, topic.Spec.Config = &partitions, map[string]any{}
 	for key, value := range overrides {
 		topic.Spec.Config[key] = value

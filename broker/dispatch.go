@@ -128,8 +128,7 @@ func (b *Broker) OnClose(c *netio.Conn, err error) {
 	if b.users != nil {
 		b.users.Leave(c)
 	}
-	var failed *codec.FailedError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*codec.FailedError](err); ok {
 		b.dispatch.failures.Warn(b.Logger, "connection closed because a request failed", "remote", state.RemoteHost, "listener", state.Listener,
 			"software", state.ClientSoftwareName, "error", failed.Cause)
 	}

@@ -3,6 +3,8 @@ package coord
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -123,11 +125,7 @@ func (r *Runtime[M]) Post(index int32, e Event[M]) {
 func (r *Runtime[M]) Shards() []int32 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	indexes := make([]int32, 0, len(r.shards))
-	for index := range r.shards {
-		indexes = append(indexes, index)
-	}
-	return indexes
+	return slices.Collect(maps.Keys(r.shards))
 }
 
 // Close refuses new events, handles those that are queued, waits until their

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -269,9 +270,7 @@ func PasswordSecret(user *meta.KafkaUser) (name, key string, explicit bool) {
 	}
 	name, _ = reference["name"].(string)
 	key, _ = reference["key"].(string)
-	if key == "" {
-		key = "password"
-	}
+	key = cmp.Or(key, "password")
 	if name == "" {
 		return user.Metadata.Name, key, false
 	}

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -83,10 +84,7 @@ func (c *KafkaConfig) Copy() *KafkaConfig {
 
 // KafkaName is the name of the group or subscription.
 func (c *KafkaConfig) KafkaName() string {
-	if c.Spec.Name != "" {
-		return c.Spec.Name
-	}
-	return c.Metadata.Name
+	return cmp.Or(c.Spec.Name, c.Metadata.Name)
 }
 
 // ConfigValues returns spec.config under Kafka's dotted names with values as text.

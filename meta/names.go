@@ -5,7 +5,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -107,12 +108,7 @@ func (t *KafkaTopic) ConfigOverrides() (map[string]string, error) {
 
 func configOverrides(config map[string]any) (map[string]string, error) {
 	out := make(map[string]string, len(config))
-	keys := make([]string, 0, len(config))
-	for key := range config {
-		keys = append(keys, key)
-	}
-	sort.Strings(keys)
-	for _, key := range keys {
+	for _, key := range slices.Sorted(maps.Keys(config)) {
 		value := config[key]
 		if value == nil {
 			continue // null: as if it were not there

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -153,10 +154,7 @@ func (t *KafkaTopic) Copy() *KafkaTopic {
 
 // KafkaName is the topic's name on the wire.
 func (t *KafkaTopic) KafkaName() string {
-	if t.Spec.TopicName != "" {
-		return t.Spec.TopicName
-	}
-	return t.Metadata.Name
+	return cmp.Or(t.Spec.TopicName, t.Metadata.Name)
 }
 
 // Ready says that the topic is in force as its spec says. A topic whose latest

@@ -1,6 +1,9 @@
 package meta
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // KindSchema names the resource that registers a schema in the built-in schema registry.
 const KindSchema Kind = "KafkaSchema"
@@ -69,8 +72,5 @@ func (s *KafkaSchema) Clone() Object {
 
 // KafkaName is the subject.
 func (s *KafkaSchema) KafkaName() string {
-	if s.Spec.Subject != "" {
-		return s.Spec.Subject
-	}
-	return s.Metadata.Name
+	return cmp.Or(s.Spec.Subject, s.Metadata.Name)
 }

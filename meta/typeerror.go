@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,8 +18,7 @@ import (
 // ExplainType says what is wrong with a value of another type than its field has, in
 // the words of the manifest and not in Go's. raw is the JSON that was read.
 func ExplainType(raw json.RawMessage, err error) error {
-	var moment *time.ParseError
-	if errors.As(err, &moment) {
+	if moment, ok := errors.AsType[*time.ParseError](err); ok {
 		return fmt.Errorf("metadata.creationTimestamp is %q, a time such as 2026-01-31T12:00:00Z is needed", moment.Value)
 	}
 	var wrong *json.UnmarshalTypeError
@@ -28,10 +28,7 @@ func ExplainType(raw json.RawMessage, err error) error {
 		}
 		return err
 	}
-	field := wrong.Field
-	if field == "" {
-		field = "it"
-	}
+	field := cmp.Or(wrong.Field, "it")
 	if in, key := badText(raw, wrong); in != nil { // an element of a mapping of texts: the decoder names the mapping
 		field, wrong.Field, raw = field+"."+key, key, in
 	}

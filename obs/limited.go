@@ -1,6 +1,7 @@
 package obs
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -29,10 +30,7 @@ type Limited struct {
 // Allow reports whether a line may be written now, and how many were left out
 // since the last one.
 func (l *Limited) Allow(now time.Time) (ok bool, dropped int64) {
-	every := l.Every
-	if every == 0 {
-		every = time.Second
-	}
+	every := cmp.Or(l.Every, time.Second)
 	next, nowNs := l.nextNs.Load(), clock.MonotonicNanos(now)
 	if nowNs < next || !l.nextNs.CompareAndSwap(next, nowNs+int64(every)) {
 		l.dropped.Add(1)

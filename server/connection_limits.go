@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -37,9 +38,7 @@ func (s *Server) configuredLimits() (netio.ConnectionLimits, map[string]int32) {
 	total, perIP := s.config.CurrentMaxConnections()
 	hosts := s.config.CurrentConnectionOverrides()
 	// A value that would lock out every client, including the one that could change it, sets no limit.
-	if total == 0 {
-		total = netio.Unlimited
-	}
+	total = cmp.Or(total, netio.Unlimited)
 	if perIP == 0 && len(hosts) == 0 {
 		perIP = netio.Unlimited
 	}

@@ -1,6 +1,7 @@
 package azurestore
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -111,8 +112,6 @@ func answerOf(response *azcore.ResponseError) string {
 	message, _, _ := strings.Cut(bodyOf(response).Message, "\n")
 	message = regexp.MustCompile(`sig=[^&\s]*`).ReplaceAllString(message, "sig=REDACTED")
 	text := strings.Trim(response.ErrorCode+": "+message, ": ")
-	if text == "" {
-		text = http.StatusText(response.StatusCode)
-	}
+	text = cmp.Or(text, http.StatusText(response.StatusCode))
 	return fmt.Sprintf("%d %.600q", response.StatusCode, text)
 }

@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"maps"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -228,11 +229,7 @@ func (m *Manager) effective(user string) map[string]float64 {
 func (m *Manager) Overridden() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	users := make([]string, 0, len(m.overrides))
-	for user := range m.overrides {
-		users = append(users, user)
-	}
-	return users
+	return slices.Collect(maps.Keys(m.overrides))
 }
 
 // Errors of Override.

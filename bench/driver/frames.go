@@ -2,6 +2,7 @@ package driver
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
@@ -158,9 +159,7 @@ func wideProduceFrame(topic string, partitions []int32, acks int16, batch []byte
 // FetchFrame asks for several partitions of a topic, without a session. It
 // returns where the offset of each partition stands in the frame.
 func FetchFrame(topic string, partitions []int32, maxPartitionBytes, maxBytes int32) (f []byte, offsetAt []int) {
-	if maxBytes == 0 {
-		maxBytes = 50 << 20
-	}
+	maxBytes = cmp.Or(maxBytes, 50<<20)
 	b := newFrame(keyFetch, fetchVersion)
 	b.int32(-1).int32(500).int32(1).int32(maxBytes).int8(0) // replica, max wait, min bytes, max bytes, isolation
 	b.int32(0).int32(-1)                                    // no session

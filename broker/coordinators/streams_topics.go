@@ -1,6 +1,7 @@
 package coordinators
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -145,9 +146,7 @@ func creationRequest(image *meta.Image, missing []kmsg.TopicInfo) *kmsg.CreateTo
 			continue
 		}
 		topic := kmsg.CreateTopicsRequestTopic{Topic: info.Topic, NumPartitions: info.NumPartitions, ReplicationFactor: info.ReplicationFactor}
-		if topic.ReplicationFactor == 0 {
-			topic.ReplicationFactor = -1
-		}
+		topic.ReplicationFactor = cmp.Or(topic.ReplicationFactor, -1)
 		for _, config := range info.Configs {
 			topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: config.Key, Value: &config.Value})
 		}
@@ -175,9 +174,7 @@ func creationRefusal(response *kmsg.CreateTopicsResponse) (firstTopic, reason st
 		if topic.ErrorCode == 0 {
 			continue
 		}
-		if firstTopic == "" {
-			firstTopic = topic.Topic
-		}
+		firstTopic = cmp.Or(firstTopic, topic.Topic)
 		why := kerr.TypedErrorForCode(topic.ErrorCode).Message
 		if message := topic.ErrorMessage; message != nil {
 			why += ": " + strings.ToValidUTF8((*message)[:min(len(*message), streamsRefusalBytes)], "")

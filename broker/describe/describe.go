@@ -1,6 +1,8 @@
 package describe
 
 import (
+	"cmp"
+
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/meta"
@@ -63,11 +65,7 @@ func Endpoint(session *codec.Session, image *meta.Image, broker *meta.BrokerInfo
 		return endpoint, ok
 	}
 	// This broker: what is not configured is the address that the client used.
-	if endpoint.Host == "" {
-		endpoint.Host = session.LocalHost
-	}
-	if endpoint.Port == 0 {
-		endpoint.Port = session.LocalPort
-	}
+	endpoint.Host = cmp.Or(endpoint.Host, session.LocalHost)
+	endpoint.Port = cmp.Or(endpoint.Port, session.LocalPort)
 	return endpoint, true
 }

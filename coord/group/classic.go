@@ -202,9 +202,7 @@ func (g *classicGroup) add(mem *member) {
 	if mem.isStatic {
 		g.static[mem.instanceID] = mem.id
 	}
-	if g.leader == "" {
-		g.leader = mem.id
-	}
+	g.leader = cmp.Or(g.leader, mem.id)
 	g.countVotes(mem, 1)
 	if mem.join != nil {
 		g.waiting++

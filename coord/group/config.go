@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"log/slog"
 	"strconv"
 	"strings"
@@ -111,8 +112,5 @@ type Client struct {
 }
 
 func (c *Config) planInTurn() int {
-	if c.PlanInTurn == 0 {
-		return groupPlanInTurn
-	}
-	return c.PlanInTurn
+	return cmp.Or(c.PlanInTurn, groupPlanInTurn)
 }

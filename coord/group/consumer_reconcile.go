@@ -2,13 +2,14 @@ package group
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/coord"
 	"kaas/coord/group/assignor"
 	"kaas/meta"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // advance brings the group up to date and the member as far towards the plan as it
@@ -218,20 +219,15 @@ func (now current) leaveTopics(wants func(assignor.TopicID) bool, owned []ownedT
 		return now
 	}
 	assigned, revoking := ownedPartitions{}, ownedPartitions{}
-	for topic, partitions := range now.revoking {
-		revoking[topic] = partitions
-	}
+	maps.Copy(revoking, now.revoking)
 	for topic, partitions := range now.assigned {
 		if wants(topic) {
 			assigned[topic] = partitions
 			continue
 		}
 		merged := map[int32]int32{}
-		for _, set := range []map[int32]int32{revoking[topic], partitions} {
-			for p, epoch := range set {
-				merged[p] = epoch
-			}
-		}
+		maps.Copy(merged, revoking[topic])
+		maps.Copy(merged, partitions)
 		revoking[topic] = merged
 	}
 	next := now.at(now.epoch)

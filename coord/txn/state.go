@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -77,10 +78,7 @@ func (d *metadata) movesOnTo(producerID int64, epoch int16) bool {
 
 func (d *metadata) sortedPartitions() []TopicPartition {
 	return slices.SortedFunc(maps.Keys(d.partitions), func(a, b TopicPartition) int {
-		if c := strings.Compare(a.Topic, b.Topic); c != 0 {
-			return c
-		}
-		return int(a.Partition) - int(b.Partition)
+		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 }
 

@@ -220,11 +220,7 @@ func cloneFile(n *memNode, choose func(int) int, made map[*memNode]*memNode) (*m
 
 // sortedEntries yields in the order of names, so that equal choices make equal clones.
 func sortedEntries(entries map[string]*memNode) func(yield func(string, *memNode) bool) {
-	names := make([]string, 0, len(entries))
-	for name := range entries {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(entries))
 	return func(yield func(string, *memNode) bool) {
 		for _, name := range names {
 			if !yield(name, entries[name]) {

@@ -248,11 +248,7 @@ func (j *journal) load(content []byte, logger *slog.Logger) {
 
 // rewrite replaces the file by one line per resource, durably.
 func (j *journal) rewrite() error {
-	keys := make([]resourceKey, 0, len(j.entries))
-	for key := range j.entries {
-		keys = append(keys, key)
-	}
-	slices.SortFunc(keys, compareKeys)
+	keys := sortedKeys(j.entries)
 	var lines bytes.Buffer
 	encoder := json.NewEncoder(&lines)
 	for _, topic := range j.retired { // first: a namesake that lives comes behind

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -239,7 +240,7 @@ func (s *Store) acceptMoves() {
 			}
 		}
 	}
-	for _, path := range sortedPaths(s.files) {
+	for _, path := range slices.Sorted(maps.Keys(s.files)) {
 		file := s.files[path]
 		if accepted[path] {
 			file.setDocuments(file.candidate)

@@ -3,6 +3,7 @@
 package filestore
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"io/fs"
@@ -114,9 +115,7 @@ func (n *notifier) run() {
 			schedule(n.store.options.Debounce)
 		case <-timer.C:
 			again := n.look()
-			if again == 0 {
-				again = rescan
-			}
+			again = cmp.Or(again, rescan)
 			due = time.Now().Add(again)
 			timer.Reset(again)
 		}

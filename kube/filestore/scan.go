@@ -132,7 +132,7 @@ func (s *Store) firstScan(now time.Time) error {
 	}
 	remembered := s.journal.byPath()
 	s.withoutJournal = len(s.journal.entries) == 0
-	for _, path := range sortedPaths(found) {
+	for _, path := range slices.Sorted(maps.Keys(found)) {
 		before := s.lastGood(remembered[s.journal.relative(path)])
 		s.files[path] = before
 		s.readChanged(path, found[path])
@@ -166,7 +166,7 @@ func (s *Store) firstScan(now time.Time) error {
 // +checklocks:s.writeMu
 func (s *Store) loadWantedSecrets(found map[string]vfs.Entry, now time.Time) {
 	changed := false
-	for _, path := range sortedPaths(s.waiting) {
+	for _, path := range slices.Sorted(maps.Keys(s.waiting)) {
 		if s.waiting[path].secrets && s.isDue(path) {
 			changed = s.readChanged(path, found[path]) || changed
 		}
@@ -222,7 +222,7 @@ func (s *Store) scan(now time.Time) time.Duration {
 	changed := s.unsettled
 	s.unsettled = false
 	s.room, s.missing = nil, s.anyMissing()
-	for _, path := range sortedPaths(found) {
+	for _, path := range slices.Sorted(maps.Keys(found)) {
 		stat := found[path]
 		file := s.files[path]
 		age := now.UnixMilli() - stat.ModifiedMs
@@ -542,7 +542,7 @@ func (s *Store) toApply(key resourceKey, path string) applied {
 // +checklocks:s.writeMu
 func (s *Store) assignOwners() map[resourceKey]string {
 	owners := make(map[resourceKey]string, len(s.places))
-	for _, path := range sortedPaths(s.files) {
+	for _, path := range slices.Sorted(maps.Keys(s.files)) {
 		for _, document := range s.files[path].documents {
 			if document.object == nil {
 				continue
@@ -767,20 +767,6 @@ func (s *Store) noteFile(current meta.Object, file *resourceFile) {
 	s.publish(meta.Modified, next, false)
 }
 
-func sortedPaths[V any](m map[string]V) []string {
-	paths := make([]string, 0, len(m))
-	for path := range m {
-		paths = append(paths, path)
-	}
-	slices.Sort(paths)
-	return paths
-}
-
 func sortedKeys[V any](m map[resourceKey]V) []resourceKey {
-	keys := make([]resourceKey, 0, len(m))
-	for key := range m {
-		keys = append(keys, key)
-	}
-	slices.SortFunc(keys, compareKeys)
-	return keys
+	return slices.SortedFunc(maps.Keys(m), compareKeys)
 }

@@ -3,6 +3,7 @@
 package filestore
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -207,15 +208,9 @@ func Open(o Options) (*Store, error) {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	if o.Debounce == 0 {
-		o.Debounce = limits.ResourceDebounce
-	}
-	if o.DeleteGrace == 0 {
-		o.DeleteGrace = limits.ResourceDeleteGrace
-	}
-	if o.RescanInterval == 0 {
-		o.RescanInterval = limits.ResourceRescanInterval
-	}
+	o.Debounce = cmp.Or(o.Debounce, limits.ResourceDebounce)
+	o.DeleteGrace = cmp.Or(o.DeleteGrace, limits.ResourceDeleteGrace)
+	o.RescanInterval = cmp.Or(o.RescanInterval, limits.ResourceRescanInterval)
 	now := o.Clock()
 	s := &Store{
 		options: o, fs: o.FS, logger: o.Logger,

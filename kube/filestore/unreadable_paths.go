@@ -2,6 +2,11 @@
 
 package filestore
 
+import (
+	"maps"
+	"slices"
+)
+
 // UnreadablePaths returns the files that could not be read, sorted. It may wait for a write to the disk.
 func (s *Store) UnreadablePaths() (paths []string) {
 	if s.UnreadableFiles() == 0 {
@@ -9,7 +14,7 @@ func (s *Store) UnreadablePaths() (paths []string) {
 	}
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	for _, path := range sortedPaths(s.files) {
+	for _, path := range slices.Sorted(maps.Keys(s.files)) {
 		if s.files[path].broken != nil {
 			paths = append(paths, path)
 		}

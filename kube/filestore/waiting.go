@@ -186,10 +186,8 @@ func (s *Store) isDue(path string) bool {
 	if w == nil || file != nil && file.broken != nil {
 		return false
 	}
-	for _, document := range w.documents {
-		if s.hasRoomFor(document) {
-			return true
-		}
+	if slices.ContainsFunc(w.documents, s.hasRoomFor) {
+		return true
 	}
 	// An unlisted manifest may be a second one of a resource that is about to be deleted.
 	return w.outdated || w.unlisted() && (w.neededBytes <= s.currentRoom().freeBytes || s.missing)

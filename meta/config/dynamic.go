@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -307,9 +308,7 @@ var dynamicOnlyIndex = sync.OnceValue(func() map[string]*Key {
 	for _, group := range inertDynamic {
 		for name := range strings.FieldsSeq(group.keys) {
 			why, _ := InertKey(name)
-			if why == "" {
-				why = whyNoReplicas
-			}
+			why = cmp.Or(why, whyNoReplicas)
 			m[name] = &Key{Name: name, Type: group.typ, NullDefault: true, Dynamic: true, Standing: NoEffect, Why: why, Doc: "Accepted without effect: " + why + "."}
 		}
 	}

@@ -1,6 +1,9 @@
 package config
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 const ioThreadsKey = "num.io.threads"
 
@@ -17,8 +20,6 @@ func (b *Broker) addIOThreads(in *input) {
 		return
 	}
 	networkThreads := int64(b.NumNetworkThreads)
-	if networkThreads == 0 {
-		networkThreads = kafkaNetworkThreads
-	}
+	networkThreads = cmp.Or(networkThreads, kafkaNetworkThreads)
 	b.NumNetworkThreads = int32(min(networkThreads+b.integer(ioThreadsKey), math.MaxInt32))
 }

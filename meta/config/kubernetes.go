@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -11,10 +12,7 @@ const maxClusterNameLength = 40
 // KubernetesCluster is the name of the cluster's KafkaCluster resource and the prefix of its
 // Leases and Secrets: kubernetes.cluster.name, or "kaas" if that is empty.
 func (b *Broker) KubernetesCluster() string {
-	if b.KubernetesClusterName == "" {
-		return "kaas"
-	}
-	return b.KubernetesClusterName
+	return cmp.Or(b.KubernetesClusterName, "kaas")
 }
 
 func validClusterName(parsed any) bool {

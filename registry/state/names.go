@@ -1,6 +1,9 @@
 package state
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // GlobalContext has the settings that all contexts fall back to. It has no subjects.
 const GlobalContext = ".__GLOBAL"
@@ -45,10 +48,7 @@ func ContextOf(subject string) string {
 
 // ContextName returns a context as the API shows it, where the default one is ".".
 func ContextName(context string) string {
-	if context == "" {
-		return "."
-	}
-	return context
+	return cmp.Or(context, ".")
 }
 
 // ParseContext accepts "name", ".name" and ":.name:".

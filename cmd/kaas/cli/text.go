@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"unicode/utf8"
@@ -36,9 +37,7 @@ func newLineReader(in io.Reader, maxBytes int, verbatim bool) *lineReader {
 // next returns a line without its end, which the last line may lack, or io.EOF.
 func (r *lineReader) next() ([]byte, error) {
 	first := r.end == 0 && !r.verbatim
-	if r.end == 0 {
-		r.end = '\n'
-	}
+	r.end = cmp.Or(r.end, '\n')
 	line, err := r.read()
 	if first && (err == io.EOF || err == errTooLong) && bytes.IndexByte(line, '\n') < 0 && bytes.IndexByte(line, '\r') >= 0 && !isBinary(line) {
 		var rest io.Reader = bytes.NewReader(line)

@@ -1,6 +1,7 @@
 package kubeenv
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -53,9 +54,7 @@ type Env struct {
 // Start starts a control plane and returns when it serves. Its processes end with [Env.Stop] or
 // with this process.
 func Start(options Options) (_ *Env, err error) {
-	if options.Bin == "" {
-		options.Bin = os.Getenv("KUBERNETES_BIN")
-	}
+	options.Bin = cmp.Or(options.Bin, os.Getenv("KUBERNETES_BIN"))
 	if options.Bin == "" {
 		return nil, errors.New("KUBERNETES_BIN must name the directory that e2e/kubernetes/build prints; run the tests with `make kubernetes`")
 	}

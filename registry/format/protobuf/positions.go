@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -59,10 +60,7 @@ func (s *schema) AsSenderCounts(sender format.Sender) string {
 	if sender.Normalizes && !s.wasDescriptor || sender.IsJavaScript && s.wasDescriptor {
 		text = s.countingNoEntry
 	}
-	if text == "" {
-		return s.text
-	}
-	return text
+	return cmp.Or(text, s.text)
 }
 
 // printNumberings needs the schema's identity, and marks it.

@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -34,9 +35,7 @@ type printer struct {
 
 func printFile(file *descriptorpb.FileDescriptorProto, declared *extensions, counted entrySet) (string, error) {
 	p := &printer{declared: declared, counted: counted, syntax: file.GetSyntax()}
-	if p.syntax == "" {
-		p.syntax = "proto2"
-	}
+	p.syntax = cmp.Or(p.syntax, "proto2")
 	if p.syntax == "editions" {
 		p.line("edition = ", quote(strings.TrimPrefix(file.GetEdition().String(), "EDITION_")), ";")
 	} else {
