@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"kaas/bench/goals"
 )
 
 // The regression guard has two kinds of rows. Counts hardly depend on other work on the machine,
@@ -102,7 +104,7 @@ func checkAll(ctx context.Context, o guardOptions, out io.Writer) error {
 	if o.Base != "" {
 		return checkAgainstBase(ctx, o, out)
 	}
-	base, err := readBaseline(o.Baseline)
+	base, err := goals.ReadLines[guardRow](o.Baseline)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w; run make bench-check, name a binary with --base, "+
 			"or write that file with kaas bench baseline", err)
@@ -151,7 +153,7 @@ func saveBaseline(ctx context.Context, o guardOptions, out io.Writer) error {
 			rows[i].Value = rows[i].Typical
 		}
 	}
-	old, err := readBaseline(o.Baseline)
+	old, err := goals.ReadLines[guardRow](o.Baseline)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

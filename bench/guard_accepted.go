@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"slices"
+
+	"kaas/bench/goals"
 )
 
 // acceptedRows are regressions that are meant. The value of each is its increase over the base:
@@ -16,7 +18,7 @@ type acceptedRows []guardRow
 
 // readAccepted returns the regressions that were accepted against this base.
 func readAccepted(o guardOptions) (acceptedRows, error) {
-	rows, err := readBaseline(o.Accepted)
+	rows, err := goals.ReadLines[guardRow](o.Accepted)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w; correct or remove that file of accepted regressions", err)
 	}

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"kaas/bench/goals"
 )
 
 // guardRow is one line of a baseline file, and one measured row.
@@ -142,28 +143,9 @@ func writeCountTable(out io.Writer, verdicts []countVerdict) (worse []string) {
 	return worse
 }
 
-// readBaseline reads a file of baselines.
-func readBaseline(path string) (rows []guardRow, err error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	lines := bufio.NewScanner(file)
-	lines.Buffer(nil, 1<<20)
-	for number := 1; lines.Scan(); number++ {
-		var r guardRow
-		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", path, number, err)
-		}
-		rows = append(rows, r)
-	}
-	return rows, lines.Err()
-}
-
 // writeBaseline replaces the rows that were measured and keeps the others.
 func writeBaseline(path string, rows []guardRow) error {
-	old, err := readBaseline(path)
+	old, err := goals.ReadLines[guardRow](path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

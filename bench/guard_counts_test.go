@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"kaas/bench/goals"
 )
 
 func TestJudgeFailsOnlyWhatIsWorse(t *testing.T) {
@@ -65,14 +67,14 @@ func TestBaselineKeepsRowsThatWereNotMeasured(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	rows, err := readBaseline(path)
+	rows, err := goals.ReadLines[guardRow](path)
 	if err != nil || len(rows) != 3 || rows[0].Value != 1 || rows[1].Value != 3 || rows[2].Value != 4 {
 		t.Errorf("%v %v", rows, err)
 	}
 	if err := os.WriteFile(path, []byte("{}\nno\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := readBaseline(path); err == nil || !strings.Contains(err.Error(), "guard.ndjson:2") {
+	if _, err := goals.ReadLines[guardRow](path); err == nil || !strings.Contains(err.Error(), "guard.ndjson:2") {
 		t.Errorf("a broken line: %v", err)
 	}
 }

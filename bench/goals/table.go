@@ -86,7 +86,7 @@ func readResults(dir, commit string, since time.Time) (lines []Line, err error) 
 	newest := map[string][]Line{}
 	source := map[string]string{} // the file of each scenario's newest run
 	for _, path := range paths {
-		of, err := readLines(path)
+		of, err := ReadLines[Line](path)
 		if err != nil {
 			return nil, err
 		}
@@ -121,7 +121,8 @@ func readResults(dir, commit string, since time.Time) (lines []Line, err error) 
 	return lines, nil
 }
 
-func readLines(path string) (lines []Line, err error) {
+// ReadLines reads a file with one JSON value a line.
+func ReadLines[T any](path string) (lines []T, err error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -130,7 +131,7 @@ func readLines(path string) (lines []Line, err error) {
 	text := bufio.NewScanner(file)
 	text.Buffer(nil, 1<<20)
 	for number := 1; text.Scan(); number++ {
-		var l Line
+		var l T
 		if err := json.Unmarshal(text.Bytes(), &l); err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, number, err)
 		}
