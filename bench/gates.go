@@ -190,7 +190,7 @@ func (p paced) traced(s *subject, work func() error) (map[string]int64, error) {
 	if p.acks == -1 {
 		apart[wakesMetric] = []string{"write", "read"}
 	}
-	before := map[string]int64{}
+	before := map[string]float64{}
 	for metric := range apart {
 		var err error
 		if before[metric], err = rig.Metric(s.httpAddress, metric); err != nil {
@@ -207,8 +207,8 @@ func (p paced) traced(s *subject, work func() error) (map[string]int64, error) {
 			return nil, err
 		}
 		for _, name := range names {
-			calls[name] -= after - before[metric]
-			calls[metric] += after - before[metric]
+			calls[name] -= int64(after - before[metric])
+			calls[metric] += int64(after - before[metric])
 		}
 	}
 	return calls, nil

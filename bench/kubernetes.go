@@ -77,9 +77,7 @@ type topicObject struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
 	Metadata   struct {
-		Name        string            `json:"name"`
-		Labels      map[string]string `json:"labels,omitempty"`
-		Annotations map[string]string `json:"annotations,omitempty"`
+		Name string `json:"name"`
 	} `json:"metadata"`
 	Spec map[string]any `json:"spec"`
 }

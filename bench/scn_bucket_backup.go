@@ -8,8 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,7 +32,7 @@ func cutAgeAndRequests(o options, b bucket, out io.Writer) (figures []figure, er
 	var ages driver.Latencies
 	commits, err := underTransactions(o, 0, []string{"object.storage.url=" + bucketURL("age")}, func(s *subject) error {
 		for began := time.Now(); time.Since(began) < time.Duration(o.Rounds)*45*time.Second; time.Sleep(250 * time.Millisecond) {
-			seconds, err := gauge(s, cutAgeMetric)
+			seconds, err := rig.Metric(s.httpAddress, cutAgeMetric)
 			if err != nil {
 				return err
 			}
@@ -52,9 +50,9 @@ func cutAgeAndRequests(o options, b bucket, out io.Writer) (figures []figure, er
 	var rounds, requests float64
 	settings := []string{"object.storage.url=" + bucketURL("requests"), "object.storage.interval.ms=100"}
 	_, err = underTransactions(o, 200*time.Millisecond, settings, func(s *subject) error {
-		first, err := gauge(s, roundsMetric)
+		first, err := rig.Metric(s.httpAddress, roundsMetric)
 		for before := b.Counts(); err == nil && rounds < roundsPerHour+30; time.Sleep(time.Second) { // 30 more let the chunks finish
-			rounds, err = gauge(s, roundsMetric)
+			rounds, err = rig.Metric(s.httpAddress, roundsMetric)
 			rounds, requests = rounds-first, float64(b.Counts().Total()-before.Total())
 		}
 		return err
@@ -64,19 +62,6 @@ func cutAgeAndRequests(o options, b bucket, out io.Writer) (figures []figure, er
 	}
 	note = fmt.Sprintf("%.0f requests in %.0f rounds of 100 ms, scaled to 8,640 rounds; no segment rolls and nothing expires", requests, rounds)
 	return append(figures, newFigure(scenario, "kaas", "requests per day, 1,000 active partitions", "1", note, []float64{requests / rounds * roundsPerDay})), nil
-}
-
-func gauge(s *subject, name string) (float64, error) {
-	page, err := getPage(s.httpAddress, "/metrics")
-	if err != nil {
-		return 0, err
-	}
-	_, rest, found := strings.Cut(page, "\n"+name+" ")
-	if !found {
-		return 0, fmt.Errorf("/metrics has no %s", name)
-	}
-	value, _, _ := strings.Cut(rest, "\n")
-	return strconv.ParseFloat(value, 64)
 }
 
 // underTransactions calls measure while producers commit transactions to random partitions, with a pause

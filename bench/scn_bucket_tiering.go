@@ -251,7 +251,7 @@ func memoryAfterRestart(o options, s *subject, segments int) (float64, error) {
 		}
 		samples = append(samples, anonymous)
 	}
-	if remote, err := gauge(s, "kaas_remote_segments"); err != nil || int(remote) != segments {
+	if remote, err := rig.Metric(s.httpAddress, "kaas_remote_segments"); err != nil || int(remote) != segments {
 		return 0, errors.Join(fmt.Errorf("the broker has %.0f remote segments, not %d", remote, segments), err)
 	}
 	return float64(slices.Max(samples)), readFirstRecord(o, s.address)

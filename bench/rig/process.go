@@ -162,12 +162,13 @@ func (p *Process) sizes() (map[string]int64, error) {
 
 // Mallocs reads how many objects the broker has allocated since its start.
 func Mallocs(httpAddress string) (int64, error) {
-	return Metric(httpAddress, "go_memstats_mallocs_total")
+	mallocs, err := Metric(httpAddress, "go_memstats_mallocs_total")
+	return int64(mallocs), err
 }
 
 // Metric is the value of a metric without labels.
-func Metric(httpAddress, name string) (int64, error) {
-	client := &http.Client{Timeout: 10 * time.Second}
+func Metric(httpAddress, name string) (float64, error) {
+	client := &http.Client{Timeout: driver.Patience}
 	response, err := client.Get("http://" + httpAddress + "/metrics")
 	if err != nil {
 		return 0, err
@@ -179,8 +180,7 @@ func Metric(httpAddress, name string) (int64, error) {
 	}
 	for line := range strings.Lines(string(text)) {
 		if value, ok := strings.CutPrefix(line, name+" "); ok {
-			n, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-			return int64(n), err
+			return strconv.ParseFloat(strings.TrimSpace(value), 64)
 		}
 	}
 	return 0, fmt.Errorf("/metrics has no %s", name)
