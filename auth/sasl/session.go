@@ -29,9 +29,7 @@ type Mechanisms struct {
 	Enabled   []string
 	Directory scram.Directory
 	Secret    *scram.Secret
-	// MaxReauth is connections.max.reauth.ms; 0: for ever.
-	MaxReauth time.Duration
-	// MaxReauthOf replaces MaxReauth for single mechanisms.
+	// MaxReauthOf has connections.max.reauth.ms of each mechanism; 0: for ever.
 	MaxReauthOf map[string]time.Duration
 	// PlainUsers log in by PLAIN beside those of Directory. It may be nil.
 	PlainUsers *PlainUsers

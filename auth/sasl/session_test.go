@@ -26,7 +26,8 @@ func mechanisms(t testing.TB, maxReauth time.Duration) *Mechanisms {
 		}
 		directory[name] = credential
 	}
-	return &Mechanisms{Enabled: []string{scram.Mechanism}, Directory: directory, Secret: scram.NewSecret(), MaxReauth: maxReauth}
+	return &Mechanisms{Enabled: []string{scram.Mechanism}, Directory: directory, Secret: scram.NewSecret(),
+		MaxReauthOf: map[string]time.Duration{scram.Mechanism: maxReauth}}
 }
 
 // login runs franz-go's client against a session whose handshake is done.

@@ -114,10 +114,7 @@ func (s *Session) step(message []byte) outcome {
 // judge returns a function that any goroutine may call.
 func (s *Session) judge() func(outcome, time.Time) *verdict {
 	mechanism, previous, deadline := s.mechanism, s.principal, s.deadline
-	maxReauth, ownLimit := s.mechanisms.MaxReauthOf[mechanism]
-	if !ownLimit {
-		maxReauth = s.mechanisms.MaxReauth
-	}
+	maxReauth := s.mechanisms.MaxReauthOf[mechanism]
 	message := failureMessage(mechanism)
 	refusal := s.mechanisms.Refusal
 	if _, challenged := s.exchange.(refusedToken); challenged {
