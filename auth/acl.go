@@ -17,11 +17,7 @@ const (
 
 // String returns Kafka's name.
 func (p PatternType) String() string {
-	names := [...]string{"UNKNOWN", "ANY", "MATCH", "LITERAL", "PREFIXED"}
-	if p < 0 || int(p) >= len(names) {
-		return names[0]
-	}
-	return names[p]
+	return nameOf(int(p), []string{"UNKNOWN", "ANY", "MATCH", "LITERAL", "PREFIXED"})
 }
 
 // Permission is whether an ACL allows or denies. The numbers are those of Kafka's
@@ -38,11 +34,7 @@ const (
 
 // String returns Kafka's name.
 func (p Permission) String() string {
-	names := [...]string{"UNKNOWN", "ANY", "DENY", "ALLOW"}
-	if p < 0 || int(p) >= len(names) {
-		return names[0]
-	}
-	return names[p]
+	return nameOf(int(p), []string{"UNKNOWN", "ANY", "DENY", "ALLOW"})
 }
 
 const (

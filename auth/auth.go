@@ -26,14 +26,10 @@ const (
 
 // String returns Kafka's name of the operation, as its tools print it.
 func (o Operation) String() string {
-	names := [...]string{
+	return nameOf(int(o), []string{
 		"UNKNOWN", "ANY", "ALL", "READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "CLUSTER_ACTION",
 		"DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE", "CREATE_TOKENS", "DESCRIBE_TOKENS", "TWO_PHASE_COMMIT",
-	}
-	if o < 0 || int(o) >= len(names) {
-		return names[0]
-	}
-	return names[o]
+	})
 }
 
 // ResourceType is the kind of thing that an operation is done to. The numbers
@@ -54,11 +50,7 @@ const (
 
 // String returns Kafka's name of the resource type, as its tools print it.
 func (r ResourceType) String() string {
-	names := [...]string{"UNKNOWN", "ANY", "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID", "DELEGATION_TOKEN", "USER"}
-	if r < 0 || int(r) >= len(names) {
-		return names[0]
-	}
-	return names[r]
+	return nameOf(int(r), []string{"UNKNOWN", "ANY", "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID", "DELEGATION_TOKEN", "USER"})
 }
 
 // ClusterName is the only name that a resource of type [ResourceCluster] has.
@@ -142,3 +134,11 @@ var (
 	delegationTokenOperations = []Operation{OperationDescribe}
 	userOperations            = []Operation{OperationCreateTokens, OperationDescribeTokens}
 )
+
+// nameOf returns the name of a code. An unknown code has the first name.
+func nameOf(code int, names []string) string {
+	if code < 0 || code >= len(names) {
+		return names[0]
+	}
+	return names[code]
+}
