@@ -153,7 +153,7 @@ func TestCopiedRecordsCountAgainstTheMemoryForResponses(t *testing.T) {
 		return len(sink.reply)
 	}
 	var held []*bufpool.Buf
-	for other := (&codec.Request{Answers: budget}); budget.UsedBytes() < budget.LimitBytes; {
+	for other := otherRequest(budget); budget.UsedBytes() < budget.LimitBytes; {
 		held = append(held, other.CountedBuffer(128<<10))
 	}
 	if bytes := fetch(); bytes == 0 || bytes > 1000 {

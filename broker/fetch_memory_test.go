@@ -230,7 +230,7 @@ func TestFetchThatCouldNotCopyWaitsForMemoryNextTime(t *testing.T) {
 	t.Parallel()
 	b, _, _, all := onNetwork(t)
 	countFetchMemory(b, 16<<20)
-	other := &codec.Request{Answers: b.dispatch.answers, Session: &testConnection().Session}
+	other := otherRequest(b.dispatch.answers)
 	held := []*bufpool.Buf{other.CountedBuffer(1 << 20), other.CountedBuffer(128 << 10)}
 	b.dispatch.readers.forget(connectionOf(other)) // it has no socket
 	all.maxWait = 3_600_000
@@ -264,4 +264,12 @@ func TestShareFetchThatCannotParkIsAnswered(t *testing.T) {
 	f.append(0, testBatch("x"), logstore.OriginClient)
 	parked.is("p0 0-0#1 [0-0]")
 	awaitEmptyShares(t, share)
+}
+
+// otherRequest is the first request of another connection. Tests take memory in its name.
+func otherRequest(answers *codec.AnswerBudget) *codec.Request {
+	session := &testConnection().Session
+	r := codec.NewRequest(nil, codec.Header{}, nil, bufpool.Get(0), session, releasingSink{}, time.Now(), nil)
+	r.Answers = answers
+	return r
 }

@@ -79,9 +79,9 @@ func TestMemoryShortensAResponseEvenly(t *testing.T) {
 	expect("alone", 10)
 
 	testutil.Await(t, "the response is released", func() bool { return budget.UsedBytes() == 0 })
-	other := (&codec.Request{Answers: budget}).CountedBuffer(8 << 20)
+	other := otherRequest(budget).CountedBuffer(8 << 20)
 	defer other.Release()
-	second := (&codec.Request{Answers: budget}).CountedBuffer(2560 << 10)
+	second := otherRequest(budget).CountedBuffer(2560 << 10)
 	defer second.Release()
 	expect("beside other responses", 5)
 }

@@ -133,7 +133,7 @@ func TestLongStringsInAnswers(t *testing.T) {
 func TestAnswersBorrowFromThePool(t *testing.T) {
 	fitting := func(memory budget.Budget) (count int) {
 		answers := &AnswerBudget{LimitBytes: memory.Responses.PlannedBytes(), Share: memory.Responses}
-		for (&Request{Answers: answers}).TryReserve(1 << 20) {
+		for (&Request{Answers: answers, slot: staticSink{}}).TryReserve(1 << 20) {
 			count++
 		}
 		return count
