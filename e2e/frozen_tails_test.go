@@ -134,7 +134,7 @@ func (r *frozenRun) stop() {
 func (r *frozenRun) tails(figure string) int64 {
 	value, err := rig.Metric(r.http, "kaas_memory_share_"+figure+`{share="tails"}`)
 	must(r.t, err)
-	return value
+	return int64(value)
 }
 
 // tailsAreFull leaves a margin, because a tail grows in steps.

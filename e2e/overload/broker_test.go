@@ -76,7 +76,7 @@ func (c *container) metric(name string) int64 {
 	c.t.Helper()
 	value, err := rig.Metric(c.HTTPAddress, name)
 	process.Must(c.t, err)
-	return value
+	return int64(value)
 }
 
 // share returns a figure of a share, such as "used_bytes".

@@ -41,7 +41,7 @@ func TestTenThousandActivePartitions(t *testing.T) {
 	})
 	r.repeat("tails", 300*time.Millisecond, func() error {
 		used, err := rig.Metric(r.HTTPAddress, `kaas_memory_share_used_bytes{share="tails"}`)
-		tailBytes = max(tailBytes, used)
+		tailBytes = max(tailBytes, int64(used))
 		return err
 	})
 	r.repeat("probe", 200*time.Millisecond, r.probe)

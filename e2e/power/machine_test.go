@@ -84,7 +84,7 @@ func (m *machine) createTopic(name string, partitions int32, key, value string) 
 func (m *machine) metric(name string) int64 {
 	value, err := rig.Metric(m.httpAddress, name)
 	must(m.t, err)
-	return value
+	return int64(value)
 }
 
 // host is the platform of the test itself.
