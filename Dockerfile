@@ -1,7 +1,7 @@
 # The production image:                docker build -t kaas .
 # The test image, for Testcontainers:  docker build -t kaas-test:8.0.0 --target test .
 # `make dist` and `make test-image` build equivalent images without a Docker engine; keep tools/dist in step.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
@@ -29,7 +29,7 @@ HEALTHCHECK --interval=5s --timeout=5s --start-period=10m0s CMD ["/usr/bin/kaas"
 ENTRYPOINT ["/usr/bin/kaas"]
 CMD ["broker"]
 
-FROM golang:1.26 AS test-files
+FROM golang:1.27 AS test-files
 RUN apt-get update && apt-get install -y --no-install-recommends bash-static busybox-static
 COPY deploy/test-image /src
 RUN /src/assemble /files

@@ -108,7 +108,7 @@ func (h *headline) notice() string {
 		return ""
 	}
 	return "Apache Kafka is not measured, because it did not start: " + h.absent + "\n" +
-		"To compare with it, run in the repository's root with Java 17 or newer and Maven (Debian: apt-get install openjdk-17-jdk-headless maven).\n"
+		"To compare with it, run in the repository's root with Java 25 and Maven 3.10.\n"
 }
 
 // close stops the brokers. It can be called again, and on nil.

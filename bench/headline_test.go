@@ -86,7 +86,7 @@ func TestPerfToolsWithoutKafka(t *testing.T) {
 	if err != nil || goals.Verdicts(rows) != "3 not measured, 0 scenarios failed" || !strings.Contains(rows[2].Note, h.absent) || failures(rows) != nil {
 		t.Errorf("%+v, %v", rows, err)
 	}
-	if notice := h.notice(); !strings.Contains(notice, h.absent) || !strings.Contains(notice, "apt-get install") {
+	if notice := h.notice(); !strings.Contains(notice, h.absent) || !strings.Contains(notice, "Java 25 and Maven") {
 		t.Error(notice)
 	}
 }

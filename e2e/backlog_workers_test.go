@@ -45,7 +45,7 @@ func backlogClients(t *testing.T) map[string]backlogClient {
 				"-topic", backlogTopic, "-records", fmt.Sprint(records), "work"))
 		},
 		"kafkajs": func(t *testing.T, b *harness.Broker, records int) workTimes {
-			node := needProgram(t, "node", "apt-get install nodejs")
+			node := needProgram(t, "node", "micromamba install nodejs=26")
 			return timesOf(t, run(t, nil, "env", "NODE_PATH="+installedClients(t)+"/node_modules", node,
 				fromRoot(t, "e2e/clients/kafkajs_workers.js"), b.Address, backlogTopic, fmt.Sprint(records)))
 		},

@@ -161,7 +161,7 @@ func needKcat(t *testing.T) string {
 
 func needJava(t *testing.T) {
 	t.Helper()
-	needProgram(t, "javac", "apt-get install openjdk-17-jdk-headless")
+	needProgram(t, "javac", "micromamba install openjdk=25")
 	needProgram(t, "mvn", "apt-get install maven")
 }
 

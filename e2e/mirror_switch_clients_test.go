@@ -92,7 +92,7 @@ func (c *runningClient) command(t *testing.T, address, goClients string) *exec.C
 	case "librdkafka":
 		return script(installedClients(t)+"/venv/bin/python", "confluent_running.py")
 	case "kafkajs":
-		command := script(needProgram(t, "node", "apt-get install nodejs"), "kafkajs_running.js")
+		command := script(needProgram(t, "node", "micromamba install nodejs=26"), "kafkajs_running.js")
 		command.Env = append(os.Environ(), "NODE_PATH="+installedClients(t)+"/node_modules")
 		return command
 	}

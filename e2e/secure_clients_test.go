@@ -236,7 +236,7 @@ func (r clientRun) confluent(t *testing.T) map[string]clientOutcome {
 }
 
 func (r clientRun) kafkajs(t *testing.T) map[string]clientOutcome {
-	node := needProgram(t, "node", "apt-get install nodejs")
+	node := needProgram(t, "node", "micromamba install nodejs=26")
 	return r.runProgram(t, "env", "NODE_PATH="+installedClients(t)+"/node_modules", node, fromRoot(t, "e2e/clients/kafkajs.js"))
 }
 

@@ -18,7 +18,7 @@ import (
 
 func TestGnetVersion(t *testing.T) {
 	t.Parallel()
-	const reviewed = "v2.9.7"
+	const reviewed = "v2.10.2"
 	mod, err := os.ReadFile("../go.mod")
 	testutil.Must(t, err)
 	const module = "github.com/panjf2000/gnet/v2 "

@@ -21,7 +21,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ inputs.step == 'nightly' && 300 || 150 }}
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v4
@@ -32,6 +32,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - run: | # conda-forge has no Maven 3.10
+          micromamba create -y -p /opt/languages -c conda-forge python=3.15 nodejs=26 openjdk=25 maven
+          echo /opt/languages/bin >>"$GITHUB_PATH"
       - run: .ci/run ${STEP:+setup "$STEP"}
         env:
           STEP: ${{ inputs.step }}

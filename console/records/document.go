@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/google/cel-go/common/types"
-	"github.com/google/cel-go/common/types/ref"
+	"cel.dev/cel-go/common/types"
+	"cel.dev/cel-go/common/types/ref"
 
 	"kaas/internal/jsontree"
 )

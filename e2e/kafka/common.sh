@@ -2,7 +2,7 @@
 #
 #   KAAS_CACHE_DIR  parent of the jar directory (default: $XDG_CACHE_HOME/kaas, else ~/.cache/kaas)
 #   KAAS_KAFKA_POM  names the jars of another version of Kafka (default: pom.xml)
-#   JAVA_HOME       a JDK of version 17 or newer (default: the java on PATH)
+#   JAVA_HOME       a JDK of version 25 or newer (default: the java on PATH)
 
 script_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # The directory is named after the contents of pom.xml, so a new version never mixes with an old one.
@@ -19,5 +19,5 @@ fail() {
 java_command() {
   local java=java
   [[ -n ${JAVA_HOME:-} ]] && java=$JAVA_HOME/bin/java
-  command -v "$java" || fail "no java found; install a JDK, version 17 or newer (Debian: apt-get install openjdk-17-jdk-headless)"
+  command -v "$java" || fail "no java found; install a JDK, version 25 or newer"
 }

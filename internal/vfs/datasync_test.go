@@ -17,7 +17,7 @@ import (
 
 func TestDatasyncGoVersion(t *testing.T) {
 	t.Parallel()
-	const reviewed = "go1.26"
+	const reviewed = "go1.27"
 	release, _, _ := strings.Cut(runtime.Version(), " ") // experiments may follow
 	if version.Lang(release) != reviewed {
 		t.Errorf("datasync.go was reviewed for %s, and this is %s. Check in runtime/proc.go that entersyscallblock and exitsyscall "+

@@ -1,9 +1,9 @@
 module kaas/tools/goclients
 
-go 1.26.0
+go 1.27.0
 
 require (
-	github.com/Shopify/sarama v1.38.1
+	github.com/Shopify/sarama v1.38.1 // the tests need a release that leaves the largest timestamp at -1
 	github.com/segmentio/kafka-go v0.4.51
 )
 

@@ -1,14 +1,14 @@
 module kaas/tools/gosec
 
-go 1.26.0
+go 1.27.0
 
 require (
-	github.com/securego/gosec/v2 v2.30.0
-	golang.org/x/tools v0.52.0
+	github.com/securego/gosec/v2 v2.31.0
+	golang.org/x/tools v0.54.0
 )
 
 require (
 	github.com/ccojocar/zxcvbn-go v1.0.4 // indirect
-	golang.org/x/mod v0.42.0 // indirect
-	golang.org/x/sync v0.24.0 // indirect
+	golang.org/x/mod v0.44.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
 )

@@ -1,6 +1,6 @@
 module kaas/tools/pyroscope
 
-go 1.26.0
+go 1.27.0
 
 require github.com/grafana/pyroscope v1.9.0
 

@@ -38,7 +38,7 @@ var libraries = map[string]group{
 	"github.com/go-jose/go-jose":   dirs("auth/oauth"),
 	"maragu.dev/gomponents":        dirs("console"),
 
-	"github.com/google/cel-go":         dirs("admin/policy", "console/records"),
+	"cel.dev/cel-go":                   dirs("admin/policy", "console/records"),
 	"github.com/bufbuild/protocompile": schemaFormats,
 	"github.com/santhosh-tekuri":       schemaFormats,
 	"github.com/dlclark/regexp2":       schemaFormats,
