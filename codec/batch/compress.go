@@ -20,7 +20,7 @@ var (
 	// gzipWriters by level, from gzipLowestLevel.
 	gzipWriters [gzip.BestCompression - gzipLowestLevel + 1]sync.Pool // *gzip.Writer
 	lz4Writers  sync.Pool                                             // *lz4.Writer
-	// zstdWriters by the library's level, of which it has four.
+	// zstdWriters by zstdLevel.
 	zstdWriters [zstd.SpeedBestCompression + 1]sync.Pool // *zstd.Encoder
 )
 
@@ -95,8 +95,13 @@ func openStream(out io.Writer, e Encoding) (io.WriteCloser, *sync.Pool, error) {
 	return nil, nil, fmt.Errorf("%w: %d", ErrCompression, e.Codec)
 }
 
+// zstdLevel leaves out the library's highest level, which is 5 to 40 times slower than the next.
+func zstdLevel(kafkaLevel int) zstd.EncoderLevel {
+	return min(zstd.EncoderLevelFromZstd(kafkaLevel), zstd.SpeedBestCompression)
+}
+
 func zstdWriter(kafkaLevel int) (w *zstd.Encoder, pool *sync.Pool, err error) {
-	level := zstd.EncoderLevelFromZstd(kafkaLevel)
+	level := zstdLevel(kafkaLevel)
 	pool = &zstdWriters[level]
 	if w, _ = pool.Get().(*zstd.Encoder); w == nil {
 		w, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true), zstd.WithEncoderLevel(level), zstd.WithWindowSize(zstdWriteWindow))
@@ -124,19 +129,17 @@ func lz4Writer(out io.Writer, level int) (io.WriteCloser, *sync.Pool, error) {
 		w = lz4.NewWriter(nil)
 	}
 	w.Reset(out)
-	// KafkaLZ4BlockOutputStream: independent blocks of 64 KiB, no checksums, and at the default level the fast compressor. The library
-	// has nine levels above that, Kafka 17.
+	// KafkaLZ4BlockOutputStream: independent blocks of 64 KiB, no checksums, and at the default level the fast compressor. Other levels
+	// are those of the C library, which has 12.
 	packed := lz4.Fast
 	if level != lz4DefaultLevel {
-		packed = lz4Levels[min(max(level, 1), len(lz4Levels))-1]
+		packed = min(lz4.CompressionLevel(max(level, int(lz4.CCompatLevel2))), lz4.CCompatLevel12)
 	}
 	if err := w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false), lz4.ConcurrencyOption(1), lz4.CompressionLevelOption(packed)); err != nil {
 		return nil, nil, err
 	}
 	return w, &lz4Writers, nil
 }
-
-var lz4Levels = [...]lz4.CompressionLevel{lz4.Level1, lz4.Level2, lz4.Level3, lz4.Level4, lz4.Level5, lz4.Level6, lz4.Level7, lz4.Level8, lz4.Level9}
 
 func snappyFrame(dst, src []byte) []byte {
 	dst = append(dst, xerialMagic...)

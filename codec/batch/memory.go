@@ -145,7 +145,7 @@ func reserveWriter(v View, o *Rewrite) (reservation, error) {
 		if zstdEncoderBytes[zstd.SpeedBestCompression] > m.largestBytes {
 			e.Level = min(e.Level, betterLevel)
 		}
-		encoderBytes = zstdEncoderBytes[zstd.EncoderLevelFromZstd(e.Level)]
+		encoderBytes = zstdEncoderBytes[zstdLevel(e.Level)]
 	}
 	outBytes := 0 // the cleaner counts its own
 	if o.Bounds.Budget != nil {
