@@ -3,6 +3,7 @@ package meta
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"reflect"
 )
 
@@ -41,7 +42,7 @@ func (r *Raw) UnmarshalJSON(text []byte) error {
 		*r = ""
 		return nil
 	case len(text) == 0 || text[0] != '{':
-		return &json.UnmarshalTypeError{Value: valueKind(text), Type: reflect.TypeFor[map[string]any]()} // the decoder adds the field
+		return &json.UnmarshalTypeError{Value: valueKind(text), Type: reflect.TypeFor[map[string]any]()}
 	case !canonical(text):
 		decoder := json.NewDecoder(bytes.NewReader(text))
 		decoder.UseNumber()
@@ -56,6 +57,11 @@ func (r *Raw) UnmarshalJSON(text []byte) error {
 	}
 	*r = Raw(text)
 	return nil
+}
+
+// UnmarshalJSONFrom is what encoding/json calls. Kubernetes' decoders call UnmarshalJSON.
+func (r *Raw) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+	return DecodeField(decoder, r.UnmarshalJSON)
 }
 
 // valueKind is encoding/json's name of a value that is no object.

@@ -2,14 +2,14 @@ package meta
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"reflect"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,9 +28,10 @@ func ExplainType(raw json.RawMessage, err error) error {
 		}
 		return err
 	}
+	wrong.Field = jsontext.Pointer("/" + wrong.Field).LastToken() // a slash in a key is escaped
 	field := cmp.Or(wrong.Field, "it")
-	if in, key := badText(raw, wrong); in != nil { // an element of a mapping of texts: the decoder names the mapping
-		field, wrong.Field, raw = field+"."+key, key, in
+	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
+		return fmt.Errorf("%s is not valid base64", field)
 	}
 	value, needed := valueAt(raw, wrong), wanted(wrong)
 	if _, err := strconv.ParseFloat(strings.Trim(value, `"`), 64); err == nil && needed == "a number" {
@@ -39,31 +40,31 @@ func ExplainType(raw json.RawMessage, err error) error {
 	return fmt.Errorf("%s is %s, %s is needed", field, value, needed)
 }
 
-// at is the value of a field, nil when it is not found (in a list).
-func at(raw json.RawMessage, field string) json.RawMessage {
-	for _, name := range strings.Split(field, ".") {
-		var fields map[string]json.RawMessage
-		if json.Unmarshal(raw, &fields) != nil {
-			return nil
-		}
-		raw = fields[name]
+// DecodeField passes the decoder's next value to unmarshal, and names the field in a type error.
+// encoding/json does so only for its own errors.
+func DecodeField(decoder *jsontext.Decoder, unmarshal func([]byte) error) error {
+	text, err := decoder.ReadValue()
+	if err != nil {
+		return err
 	}
-	return raw
+	err = unmarshal(text)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		wrong.Field = strings.ReplaceAll(strings.TrimPrefix(string(decoder.StackPointer()), "/"), "/", ".")
+	}
+	return err
 }
 
-// badText is the mapping, and its first key, that has no text where only texts may be.
-func badText(raw json.RawMessage, wrong *json.UnmarshalTypeError) (in json.RawMessage, key string) {
-	var texts map[string]json.RawMessage
-	in = at(raw, wrong.Field)
-	if wrong.Type.Kind() != reflect.String || wrong.Value == "object" || json.Unmarshal(in, &texts) != nil {
-		return nil, ""
+// at is the value of a field, nil when it is not found (in a list). The last key may contain dots.
+func at(raw json.RawMessage, field string) json.RawMessage {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(raw, &fields) != nil {
+		return nil
 	}
-	for _, key := range slices.Sorted(maps.Keys(texts)) {
-		if !strings.HasPrefix(string(texts[key]), `"`) {
-			return in, key
-		}
+	if value, ok := fields[field]; ok {
+		return value
 	}
-	return nil, ""
+	name, rest, _ := strings.Cut(field, ".")
+	return at(fields[name], rest)
 }
 
 // secretField and secretValue match values that may hold a password or a key.
@@ -77,11 +78,11 @@ var (
 func valueAt(raw json.RawMessage, wrong *json.UnmarshalTypeError) string {
 	const longest = 60
 	raw = at(raw, wrong.Field)
-	kind, number, isNumber := strings.Cut(wrong.Value, " ")
+	kind, number, _ := strings.Cut(wrong.Value, " ")
 	switch {
 	case raw != nil && len(raw) <= longest && !secretField.MatchString(wrong.Field) && !secretValue.Match(raw):
 		return string(raw)
-	case isNumber:
+	case kind == "number" && number != "":
 		return number
 	case kind == "object":
 		return "a mapping"

@@ -61,6 +61,7 @@ func TestTypeErrorsAreInWords(t *testing.T) {
 		"spec: none":                                      `KafkaTopic: spec is "none", a mapping is needed`,
 		"spec: [" + strings.Repeat("a, ", 40) + "]":       "KafkaTopic: spec is a list, a mapping is needed",
 		"metadata: {name: a, labels: {b: 1}}":             "KafkaTopic: metadata.labels.b is 1, a string (in quotes) is needed",
+		"metadata: {name: a, labels: {a.b/c: 1}}":         "KafkaTopic: metadata.labels.a.b/c is 1, a string (in quotes) is needed",
 		"metadata: {name: a, creationTimestamp: tuesday}": `KafkaTopic: metadata.creationTimestamp is "tuesday", a time such as 2026-01-31T12:00:00Z is needed`,
 		"spec: {a: b: c}":                                 "YAML: line 2: did not find expected ',' or '}'",
 	} {

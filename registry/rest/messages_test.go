@@ -17,6 +17,7 @@ func TestMessagesNameTheMistake(t *testing.T) {
 		register + `{"schema":"\"int\"","metadata":{"sensitive":1}}`:    `member "metadata.sensitive"`,
 		register + `{"schema":{"type":"int"}}`:                          "text as a string",
 		register + `[]`:                                                 "must be an object",
+		register + `{"schema":"\"int\"","id":[]}`:                       `member "id"`,
 		register + `{"schema":"syntax = \"proto3\"; message Order {}"}`: "read as AVRO",
 		`PUT /config/s {"compatibility":1}`:                             `member "compatibility"`,
 		`PUT /config/s {"normalize":[]}`:                                `member "normalize"`,

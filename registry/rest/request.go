@@ -3,6 +3,7 @@ package rest
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"iter"
@@ -14,6 +15,7 @@ import (
 	"kaas/internal/limits"
 	"kaas/internal/text"
 	"kaas/internal/transfer"
+	"kaas/meta"
 	"kaas/registry"
 	"kaas/registry/format"
 	"kaas/registry/state"
@@ -178,9 +180,11 @@ func checkContractSize(members ...json.RawMessage) error {
 // number is an integer that may stand in quotes, as scripts and templates often send it.
 type number int32
 
-// UnmarshalJSON implements json.Unmarshaler.
-func (n *number) UnmarshalJSON(data []byte) error {
-	return json.Unmarshal(unquoted(data), (*int32)(n))
+// UnmarshalJSONFrom is called by encoding/json.
+func (n *number) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+	return meta.DecodeField(decoder, func(data []byte) error {
+		return json.Unmarshal(unquoted(data), (*int32)(n))
+	})
 }
 
 // unquoted returns the JSON value inside a string, or else its argument.
