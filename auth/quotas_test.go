@@ -20,7 +20,7 @@ func TestParseQuotaOverride(t *testing.T) {
 		return ParseQuotaOverride(user)
 	}
 	for text, want := range map[string]map[string]float64{
-		"producer_byte_rate=1":                                  {quota.ProducerByteRate: 1},
+		"producer_byte_rate=1": {quota.ProducerByteRate: 1},
 		" request_percentage = 12.5 , consumer_byte_rate=1e6\n": {quota.RequestPercentage: 12.5, quota.ConsumerByteRate: 1e6},
 	} {
 		if got, err := parse(text); err != nil || !maps.Equal(got, want) {

@@ -219,12 +219,12 @@ func TestUsersAreJudgedAlike(t *testing.T) {
 		password(`{name: s, key: k}`):                                                true,
 		password(`{name: s}`):                                                        true,
 		password(`{valueFrom: {secretKeyRef: {name: s, optional: true}}}`):           true,
-		password(`{key: k}`):                                                         false,
-		password(`{}`):                                                               false,
-		password(`example-only`):                                                     false,
-		password(`{valueFrom: {}}`):                                                  false,
-		password(`{valueFrom: {secretKeyRef: {name: s, kye: k}}}`):                   false,
-		password(`{key: k, valueFrom: {secretKeyRef: {name: s}}}`):                   false,
+		password(`{key: k}`):        false,
+		password(`{}`):              false,
+		password(`example-only`):    false,
+		password(`{valueFrom: {}}`): false,
+		password(`{valueFrom: {secretKeyRef: {name: s, kye: k}}}`): false,
+		password(`{key: k, valueFrom: {secretKeyRef: {name: s}}}`): false,
 	} {
 		user := userOf(t, spec)
 		_, kaas := auth.ParseUser(user)

@@ -34,6 +34,8 @@ GOSEC_ALLOW += G118:coord/shard.go G118:logstore/partition/retrier.go
 GOSEC_ALLOW += G118:registry/serde/registry.go
 # Names of keys and messages that look like credentials.
 GOSEC_ALLOW += $(addprefix G101:,auth/sasl/oauthbearer.go auth/clientconfig/keys.go kube/userkeys/key_secrets.go meta/config/image_security.go meta/config/safeguards.go internal/objstore/url.go)
+# net/http/pprof adds itself to the default mux, which no server of kaas uses.
+GOSEC_ALLOW += G108:server/profiling.go
 # The TLS versions come from ssl.enabled.protocols.
 GOSEC_ALLOW += G402:auth/tlsconfig/options.go
 # A client verifies the chain and the host name itself, by the rules of Java.
