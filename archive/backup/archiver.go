@@ -288,7 +288,7 @@ func (a *Archiver) reserveOnce(ctx context.Context) error {
 	}
 	s, err := a.openSource()
 	if err == nil {
-		err = errors.Join(reserveEvicted(ctx, a.store, s), s.close())
+		err = errors.Join(reserveEvicted(ctx, a.store, s, a.options.Installation), s.close())
 	}
 	if err != nil {
 		return fmt.Errorf("cannot reserve all tiered segments of this volume: %w", err)

@@ -57,8 +57,9 @@ func addEvicted(evicted map[bucket.ObjectID]evictedSegment, l *partitionLog) err
 
 // reserveEvicted protects the records of a volume that has lost its prefix from the new writer. A
 // copy never had the prefix, and must not keep the original's segments from expiring.
-func reserveEvicted(ctx context.Context, store objstore.Store, s source) error {
-	if copied, err := bucket.PlaceAt(vfs.OS, s.home(), s.clusterID()).IsCopy(); copied || err != nil {
+func reserveEvicted(ctx context.Context, store objstore.Store, s source, installation string) error {
+	place := bucket.PlaceAt(vfs.OS, s.home(), s.clusterID())
+	if copied, err := place.IsCopy(installation); copied || err != nil {
 		return err
 	}
 	evicted, err := evictedSegments(ctx, s)

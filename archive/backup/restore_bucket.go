@@ -127,7 +127,7 @@ func (r *restorer) takeOver(ctx context.Context, newest bucket.CutID, written []
 	if err := place.Record(r.Bucket, r.claimed.Term()); err != nil {
 		return err
 	}
-	if err := place.RecordOrigin(); err != nil {
+	if err := place.RecordOrigin(r.Resources != nil); err != nil {
 		return err
 	}
 	if err := place.WriteLastCut(r.Bucket, r.claimed.Cut().Time); err != nil {

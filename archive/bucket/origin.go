@@ -43,8 +43,19 @@ func kindOf(identity string) string {
 	return kind
 }
 
+// withoutPath is for a cluster, whose brokers may each mount the volume somewhere else.
+func (o origin) withoutPath() origin {
+	if kindOf(o.Directory) == "path" {
+		o.Directory = ""
+	}
+	return o
+}
+
 // copiedFrom says why the volume is a copy of the one that was at before, or returns "".
 func (now origin) copiedFrom(before origin) string {
+	if now.Installation != "" && now.Installation == before.Installation {
+		before = before.withoutPath()
+	}
 	otherFiles := differs(now.Inode, before.Inode)
 	// One file system can show different kinds, as on an NFS server and its clients, or with a newer
 	// kernel. If only one side has inodes, they are two file systems.
@@ -95,17 +106,20 @@ func (p Place) writeOrigin(o origin) error {
 }
 
 // RecordOrigin makes a restored volume the original.
-func (p Place) RecordOrigin() error {
+func (p Place) RecordOrigin(forCluster bool) error {
 	now, err := locate(p.Dir, "")
 	if err != nil {
 		return err
+	}
+	if forCluster {
+		now = now.withoutPath()
 	}
 	return p.writeOrigin(now)
 }
 
 // IsCopy reports whether the files or the disk were copied since the last claim.
-func (p Place) IsCopy() (bool, error) {
-	reason, err := p.whyCopy("")
+func (p Place) IsCopy(installation string) (bool, error) {
+	reason, err := p.whyCopy(installation)
 	return reason != "", err
 }
 

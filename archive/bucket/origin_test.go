@@ -12,6 +12,7 @@ import (
 func TestWhatMakesAVolumeACopy(t *testing.T) {
 	t.Parallel()
 	const local = `{"directory":"created 1.5","inode":7,"disk":"lvm a","installation":"shop/kaas"}`
+	const mounted = `{"directory":"path /a","installation":"shop/kaas"}`
 	const attached = `{"directory":"created 1.5","inode":7,"device":"naa.1","machine":"m"}`
 	for _, c := range []struct{ name, before, now, want string }{
 		{"a restart", local, local, "original"},
@@ -21,6 +22,9 @@ func TestWhatMakesAVolumeACopy(t *testing.T) {
 		{"an NFS client", local, `{"directory":"inode 7","inode":7}`, "original"},
 		{"the same disk in another machine", `{"disk":"ebs a","machine":"m"}`, `{"disk":"ebs a","machine":"n"}`, "original"},
 		{"FUSE with a newer kernel", `{"directory":"path /a"}`, `{"directory":"created 1.5"}`, "original"},
+		{"a failover on FUSE", mounted, `{"directory":"path /b","installation":"shop/kaas"}`, "original"},
+		{"cp -a on FUSE, started alone", mounted, `{"directory":"path /b"}`, "copy"},
+		{"cp -a on FUSE, started in a cluster", `{"directory":"path /b"}`, mounted, "copy"},
 		{"cp -a", local, `{"directory":"created 2.5","inode":7}`, "copy"},
 		{"cp -a within a tick", local, `{"directory":"created 1.5","inode":8}`, "copy"},
 		{"cp -a before an upgrade", `{"directory":"created 0.5"}`, local, "copy"},
