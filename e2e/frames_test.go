@@ -60,6 +60,7 @@ func oddFrames(t *testing.T, codec byte, plain []byte) map[string][]byte {
 		frames["xerial and 3 bytes"] = slices.Concat(header, block(plain), []byte{0, 0, 0})
 		frames["xerial and 4 bytes"] = slices.Concat(header, block(plain), []byte{0, 0, 0, 9})
 		frames["xerial of version 0"] = slices.Concat(header[:8], make([]byte, 8), block(plain))
+		//lint:ignore SA1019 the test needs a block that is S2 and not Snappy
 		frames["S2"] = s2.EncodeBetter(nil, plain)
 	case 3:
 		for name, option := range map[string]lz4.Option{"block checksums": lz4.BlockChecksumOption(true), "content size": lz4.SizeOption(uint64(len(plain))), "legacy": lz4.LegacyOption(true)} {

@@ -100,6 +100,7 @@ func TestFrames(t *testing.T) {
 		{"three bytes behind the blocks", Snappy, append(slices.Clone(framed), 0, 0, 0), true},
 		{"a length behind the blocks", Snappy, append(slices.Clone(framed), 0, 0, 0, 9), false},
 		{"cut short", Snappy, framed[:len(framed)-1], false},
+		//lint:ignore SA1019 the test needs a block that is S2 and not Snappy
 		{"S2", Snappy, s2.EncodeBetter(nil, plain), false},
 		{"4 MiB blocks, content size and checksum", LZ4, lz4With(t, plain, lz4.SizeOption(uint64(len(plain)))), true},
 		{"block checksums", LZ4, summed, true},
