@@ -33,7 +33,7 @@ func patchClock(t *testing.T) steppedClock {
 	}
 	const (
 		epilogue    = "\x48\x83\xc4\x10\x5d\xc3"
-		fallback    = "\x48\xc7\xc0\xe4\x00\x00\x00\x0f\x05\xbf\x01"
+		fallback    = "\xb8\xe4\x00\x00\x00\x0f\x05\xbf\x01"
 		addToRAX    = "\x48\x05"
 		loadAddress = 0x400000
 	)
