@@ -74,7 +74,8 @@ func TestVolumeDecidesBetweenJournalAndFiles(t *testing.T) {
 			t.Error("a small commit did not use the journal")
 		}
 		got, want := h.s.VolumeLoads()[0].BytesPerSecond, 1e9/float64(perByte)
-		if got < 0.99*want || got > 1.01*want {
+		// The log's write-back takes no time here, and its bytes count if it overlaps a journal write.
+		if got < 0.99*want || got > 2*want {
 			t.Errorf("the bandwidth is %g, want %g", got, want)
 		}
 	}
