@@ -14,6 +14,10 @@ const (
 	entryBytes = 256
 	// spareTime is how long a busy registry keeps a spare entry.
 	spareTime = 3 * time.Second
+	// historyTime is how long an unused entry stays in the history, and maxHistoryBytes bounds the
+	// history in a large share.
+	historyTime     = time.Hour
+	maxHistoryBytes = 512 << 20
 )
 
 // entry is a parsed schema, or the parsed references of schemas.
@@ -33,6 +37,8 @@ type entry struct {
 	list   *list.List
 	place  *list.Element
 	unused time.Time
+	// isHistory sends the entry to the history when its last user releases it.
+	isHistory bool
 }
 
 // wholeBytes is what stays in memory for the entry's sake.
@@ -47,6 +53,12 @@ func (e *entry) wholeBytes() int64 {
 //
 // Of what no request uses, it keeps the stored schemas that were used last, up to limitBytes. The
 // rest is spare. That stays only while requests are in progress and the share has room.
+//
+// A transitive check reads all versions of a subject, always in the same order. If they exceed
+// limitBytes, dropping the least recently used entry drops each one just before it is needed. So a
+// check puts only its first versions among the recent entries, and the older ones into the history.
+// The history borrows what the share has free, and shrinks when requests, the image or other shares
+// need that memory. It drops the entry that was used last, so the next check still finds the others.
 type parsedCache struct {
 	share      *budget.Share
 	limitBytes int64
@@ -58,6 +70,10 @@ type parsedCache struct {
 	recent list.List
 	// +checklocks:mu
 	spare list.List
+	// +checklocks:mu
+	history list.List
+	// +checklocks:mu
+	historyBytes int64
 	// +checklocks:mu
 	bytes int64
 	// +checklocks:mu
@@ -81,6 +97,21 @@ func (c *parsedCache) endRequest() {
 	defer c.mu.Unlock()
 	c.requests--
 	c.trim()
+}
+
+// reclaim gives back what the cache may no longer keep, without a request.
+func (c *parsedCache) reclaim() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.trim()
+}
+
+// compared notes that a check uses the entry, after it has compared earlierBytes of other entries.
+// The quarter that the check leaves of the recent entries is for new versions and other requests.
+func (c *parsedCache) compared(e *entry, earlierBytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e.isHistory = earlierBytes > 0 && earlierBytes+e.wholeBytes() > c.limitBytes/4*3
 }
 
 // get returns nil, or an entry that the caller releases.
@@ -130,6 +161,7 @@ func (c *parsedCache) reserve(bytes int64) (release func()) {
 // +checklocks:c.mu
 func (c *parsedCache) use(e *entry) {
 	e.users++
+	e.isHistory = false
 	c.unlist(e)
 }
 
@@ -140,7 +172,10 @@ func (c *parsedCache) unuse(e *entry) {
 		return
 	}
 	e.list, e.unused = &c.spare, time.Now()
-	if e.stored && e.wholeBytes() <= c.limitBytes {
+	if e.isHistory {
+		e.list = &c.history
+		c.historyBytes += e.bytes
+	} else if e.stored && e.wholeBytes() <= c.limitBytes {
 		e.list = &c.recent
 		c.recentBytes += e.wholeBytes()
 	}
@@ -152,8 +187,11 @@ func (c *parsedCache) unlist(e *entry) {
 	if e.list == nil {
 		return
 	}
-	if e.list == &c.recent {
+	switch e.list {
+	case &c.recent:
 		c.recentBytes -= e.wholeBytes()
+	case &c.history:
+		c.historyBytes -= e.bytes
 	}
 	e.list.Remove(e.place)
 	e.list, e.place = nil, nil
@@ -165,6 +203,29 @@ func (c *parsedCache) trim() {
 		c.remove(c.recent.Front().Value.(*entry))
 		c.share.CountEvictions(1)
 	}
+	c.trimSpare()
+	for c.history.Len() > 0 && time.Since(c.history.Front().Value.(*entry).unused) > historyTime {
+		c.remove(c.history.Front().Value.(*entry))
+	}
+	for c.history.Len() > 0 && !c.hasRoomForHistory() {
+		c.remove(c.history.Back().Value.(*entry))
+		c.share.CountEvictions(1)
+		c.trimSpare() // the entry's references may be unused now
+	}
+}
+
+// hasRoomForHistory leaves a quarter of the share free, for what arrives before the next trim.
+//
+// +checklocks:c.mu
+func (c *parsedCache) hasRoomForHistory() bool {
+	if c.bytes <= c.limitBytes {
+		return true
+	}
+	return c.historyBytes <= maxHistoryBytes && c.share.UsedBytes() <= c.share.LimitBytes()/4*3
+}
+
+// +checklocks:c.mu
+func (c *parsedCache) trimSpare() {
 	for c.spare.Len() > 0 {
 		oldest := c.spare.Front().Value.(*entry)
 		if c.requests > 0 && time.Since(oldest.unused) < spareTime && c.share.FreeBytes() >= 0 {

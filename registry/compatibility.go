@@ -82,6 +82,7 @@ func (c *candidate) compare(versions iter.Seq[*state.Version]) (check.Result, er
 	var previous *state.Version
 	// The check keeps the first version that it parses, and one other at a time.
 	var first, other *entry
+	var comparedBytes int64
 	parse := func(schema *state.Schema) (format.Schema, error) {
 		c.drop(other)
 		other = nil
@@ -92,6 +93,8 @@ func (c *candidate) compare(versions iter.Seq[*state.Version]) (check.Result, er
 		if err != nil {
 			return nil, fmt.Errorf("%w; delete that version, or use the level NONE", err)
 		}
+		c.cache.compared(other, comparedBytes)
+		comparedBytes += other.wholeBytes()
 		if first == nil {
 			first, other = other, nil
 			return first.Schema, nil

@@ -24,3 +24,6 @@ func (s *Service) CachedBytes() int64 {
 	defer s.cache.mu.Unlock()
 	return s.cache.bytes
 }
+
+// LimitCache stands for a share that can borrow much more than its planned size.
+func (s *Service) LimitCache(bytes int64) { s.cache.limitBytes = bytes }

@@ -28,12 +28,16 @@ func (s *Service) current(ctx context.Context) (*state.Image, error) {
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	s.CountMemory()
+	s.image()
 	return image, nil
 }
 
-// CountMemory brings the memory share up to date with the image. Every request does so too.
-func (s *Service) CountMemory() { s.image() }
+// CountMemory brings the memory share up to date with the image. Every request does so too. It also
+// shrinks the cache, if other shares have taken the memory that it has borrowed.
+func (s *Service) CountMemory() {
+	s.image()
+	s.cache.reclaim()
+}
 
 // readKnown is for what serializers need during a failover, and what a deletion can change. It
 // reads the current image if the leader answers soon, so that a deletion through another broker is
@@ -63,7 +67,7 @@ func readLocalFirst[T any](ctx context.Context, s *Service, read func(*state.Ima
 
 // submit has the leader decide a change, in as many parts as it needs.
 func (s *Service) submit(ctx context.Context, change state.Change) (state.Result, error) {
-	defer s.CountMemory()
+	defer s.image()
 	encoded := change.Encode()
 	var versions []int32
 	for {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"kaas/internal/budget"
 	"kaas/internal/limits"
@@ -167,4 +168,55 @@ func TestAnInheritedTextIsCounted(t *testing.T) {
 	r := request("s", "")
 	r.Content.Metadata = &state.Metadata{Properties: state.Properties{"owner": "a"}}
 	expect(t, 0, code(s.Register(t.Context(), trusted, r)))
+}
+
+func TestTransitiveChecksKeepVersionsInFreeMemory(t *testing.T) {
+	const versions = 100
+	for schemaType, pattern := range map[format.Type]string{
+		format.Avro: `{"type":"record","name":"R","doc":"%d","fields":[` +
+			numbered(20, `{"name":"f%d","type":"long"}`, ",") + "]}",
+		format.Protobuf: `syntax = "proto3"; option java_package = "p%d"; message R {` +
+			numbered(40, "string f%[1]d = %[1]d;", "\n") + "}",
+		format.JSON: `{"title":"%d","properties":{` + numbered(20, `"p%d":{"type":"string"}`, ",") + "}}",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			share := budget.NewShare("schemas", 16<<20)
+			s := memregistry.New(registry.Options{Memory: share}).Service
+			s.LimitCache(100 << 10)
+			version := func(n int) registry.Request {
+				text := fmt.Sprintf(pattern, n)
+				return registry.Request{Subject: "s", Content: state.Content{Type: schemaType, Text: text}}
+			}
+			for n := range versions {
+				expect(t, 0, code(s.Register(t.Context(), trusted, version(n))))
+			}
+			testutil.Must(t, s.SetConfig(t.Context(), trusted, "s", level("FULL_TRANSITIVE")))
+			evictionsOfACheck := func() int {
+				before := share.Evictions()
+				expect(t, 0, code(s.Check(t.Context(), trusted, version(versions), registry.AllVersions)))
+				return int(share.Evictions() - before)
+			}
+			evictionsOfACheck()
+			expect(t, 0, evictionsOfACheck())
+			allBytes := s.CachedBytes()
+
+			// With room for two thirds of the versions, a check finds those.
+			otherBytes := share.LimitBytes()/4*3 - share.UsedBytes() + allBytes/3
+			share.Take(otherBytes)
+			s.CountMemory()
+			if kept := s.CachedBytes(); kept > allBytes*2/3 || kept < allBytes/2 {
+				t.Errorf("%s: %d of %d bytes are kept", schemaType, kept, allBytes)
+			}
+			evictionsOfACheck()
+			if evictions := evictionsOfACheck(); evictions == 0 || evictions > versions*3/4 {
+				t.Errorf("%s: a check of %d versions evicts %d", schemaType, versions, evictions)
+			}
+
+			time.Sleep(2 * time.Hour)
+			s.CountMemory()
+			if kept := s.CachedBytes(); kept > 100<<10 {
+				t.Errorf("%s: an idle registry keeps %d bytes", schemaType, kept)
+			}
+		})
+	}
 }
