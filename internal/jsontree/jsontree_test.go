@@ -1,7 +1,10 @@
 package jsontree
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -52,5 +55,64 @@ func TestLocate(t *testing.T) {
 	}
 	if _, err := Parse([]byte(strings.Repeat("[", MaxDepth) + strings.Repeat("]", MaxDepth))); err != nil {
 		t.Error(err)
+	}
+}
+
+// Each text with one byte removed, replaced or cut off gets the verdict of encoding/json.
+func TestSyntaxIsThatOfEncodingJSON(t *testing.T) {
+	const sample = ` {"a":[-0.5e+10,0,12E3,true,false,null,{},[]], "bcd" : "x\n\u00e9\\", "efghi":{"a":""}} `
+	var parser Parser
+	for at := range len(sample) {
+		texts := []string{sample[:at], sample[at:], sample[:at] + sample[at+1:]}
+		for _, c := range []byte("\x00\x1f\t\v \"\\,:[]{}01-+.eEnu/") {
+			texts = append(texts, sample[:at]+string(c)+sample[at+1:], sample[:at]+string(c)+sample[at:])
+		}
+		for _, text := range texts {
+			var want any
+			decoder := json.NewDecoder(strings.NewReader(text))
+			decoder.UseNumber()
+			wantErr := validate([]byte(text))
+			v, err := parser.Parse([]byte(text))
+			if fmt.Sprint(err) != fmt.Sprint(wantErr) {
+				t.Fatalf("%q: got %v, want %v", text, err, wantErr)
+			}
+			if err != nil {
+				continue
+			}
+			got := v.Native(func(v *Value) any {
+				if v.Kind == Number {
+					return json.Number(v.Text)
+				}
+				return v.Text
+			})
+			if err := decoder.Decode(&want); err != nil || !reflect.DeepEqual(got, want) {
+				t.Fatalf("%q: got %v, want %v, %v", text, got, want, err)
+			}
+		}
+	}
+}
+
+func TestRepeatedNamesInLargeObjects(t *testing.T) {
+	var members []string
+	for n := range 2 * scannedMembers {
+		members = append(members, fmt.Sprintf(`"m%d":0`, n))
+		for _, repeated := range []int{0, n} {
+			text := fmt.Appendf(nil, `{%s,"m%d":1,"last":2}`, strings.Join(members, ","), repeated)
+			if _, err := Parse(text); err == nil {
+				t.Errorf("%s is accepted", text)
+			}
+			v, err := ParseLenient(text, nil)
+			if err != nil || len(v.Items) != n+2 || v.Items[repeated].Text != "1" {
+				t.Errorf("%s: %v, %v", text, v, err)
+			}
+		}
+	}
+}
+
+func TestParserAllocatesOnlyTheText(t *testing.T) {
+	var parser Parser
+	text := []byte(`{"id":7,"tags":["a","b"],"inner":{"x":null}}`)
+	if allocations := testing.AllocsPerRun(10, func() { _, _ = parser.Parse(text) }); allocations > 1 {
+		t.Errorf("%.0f allocations", allocations)
 	}
 }

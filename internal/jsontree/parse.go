@@ -17,15 +17,22 @@ const MaxDepth = 10_000
 // ErrTooDeep is what Locate returns for text that is nested beyond MaxDepth.
 var ErrTooDeep = errors.New("its JSON is nested too deeply")
 
-// Parse refuses text of which encoding/json would drop or replace a part.
+// Parse refuses text of which encoding/json would drop or replace a part. The strings of the result
+// share one copy of the text.
 func Parse(text []byte) (*Value, error) {
-	if err := validate(text); err != nil {
-		return nil, err
-	}
-	if !utf8.Valid(text) {
-		return nil, errors.New("it is not UTF-8")
-	}
-	return (&splitter{rest: text, strict: true}).value(1)
+	return new(splitter).parseStrict(text)
+}
+
+// Parser is Parse for many texts in a row. It reuses its memory, so a result is valid only until the
+// next call. The zero value is ready.
+type Parser struct{ splitter splitter }
+
+// Parse has the results of the function Parse.
+func (p *Parser) Parse(text []byte) (*Value, error) {
+	s := &p.splitter
+	s.reuses = true
+	s.values, s.items, s.open = s.values[:0], s.items[:0], s.open[:0]
+	return s.parseStrict(text)
 }
 
 // ParseLenient reads as Java's libraries do: the last value of a repeated name takes the place of
@@ -35,7 +42,7 @@ func ParseLenient(text []byte, admit func(depth int) error) (*Value, error) {
 	if err := validate(text); err != nil {
 		return nil, err
 	}
-	return (&splitter{rest: text, admit: admit}).value(1)
+	return (&splitter{text: string(text), admit: admit}).value(1)
 }
 
 func validate(text []byte) error {
@@ -56,99 +63,6 @@ func Locate(text []byte, err error) error {
 	}
 	line := 1 + bytes.Count(text[:max(syntax.Offset-1, 0)], []byte("\n"))
 	return fmt.Errorf("line %d is not valid JSON: %w", line, err)
-}
-
-// splitter takes apart text that is known to be valid JSON.
-type splitter struct {
-	rest   []byte
-	strict bool
-	admit  func(depth int) error
-}
-
-func (s *splitter) peek() byte {
-	s.rest = bytes.TrimLeft(s.rest, " \t\r\n,:")
-	return s.rest[0]
-}
-
-func (s *splitter) take(size int) []byte {
-	taken := s.rest[:size]
-	s.rest = s.rest[size:]
-	return taken
-}
-
-func (s *splitter) value(depth int) (*Value, error) {
-	if s.admit != nil {
-		if err := s.admit(depth); err != nil {
-			return nil, err
-		}
-	}
-	kind := Number
-	switch s.peek() {
-	case '[':
-		return s.container(Array, ']', depth)
-	case '{':
-		return s.container(Object, '}', depth)
-	case '"':
-		text, err := s.quoted()
-		return &Value{Kind: String, Text: text}, err
-	case 'n':
-		kind = Null
-	case 't', 'f':
-		kind = Bool
-	}
-	end := bytes.IndexAny(s.rest, " \t\r\n,]}")
-	if end < 0 {
-		end = len(s.rest)
-	}
-	return &Value{Kind: kind, Text: string(s.take(end))}, nil
-}
-
-func (s *splitter) container(kind Kind, closing byte, depth int) (_ *Value, err error) {
-	v := &Value{Kind: kind}
-	positions := map[string]int{}
-	s.take(1)
-	for s.peek() != closing {
-		var name string
-		if kind == Object {
-			if name, err = s.quoted(); err != nil {
-				return nil, err
-			}
-		}
-		position, repeated := positions[name]
-		if repeated && s.strict {
-			return nil, fmt.Errorf("%.60q is given twice", name)
-		}
-		item, err := s.value(depth + 1)
-		if err != nil {
-			return nil, err
-		}
-		item.Name = name
-		if repeated {
-			v.Items[position] = item
-			continue
-		}
-		if kind == Object {
-			positions[name] = len(v.Items)
-		}
-		v.Items = append(v.Items, item)
-	}
-	s.take(1)
-	return v, nil
-}
-
-func (s *splitter) quoted() (string, error) {
-	literal := s.take(StringEnd(s.rest, 0))
-	if bytes.IndexByte(literal, '\\') < 0 && utf8.Valid(literal) {
-		return string(literal[1 : len(literal)-1]), nil
-	}
-	if s.strict {
-		if err := checkSurrogates(literal); err != nil {
-			return "", err
-		}
-	}
-	var text string
-	err := json.Unmarshal(literal, &text)
-	return text, err
 }
 
 // StringEnd returns the position after the string that opens at data[at], or len(data) if it is
