@@ -155,22 +155,18 @@ func (c avroCodec) decode(payload []byte) (Decoded, error) {
 }
 
 func (c avroCodec) encoder(string) (*Encoder, error) {
-	appendPayload := func(dst, text []byte) ([]byte, error) {
-		v, err := jsontree.Parse(text)
-		if err != nil {
-			return nil, err
+	defaults := map[avroField]*jsontree.Value{}
+	var w avroWriter
+	write := func(dst, text []byte, v *jsontree.Value) ([]byte, error) {
+		w = avroWriter{budget: budget(decodedLargeBytes + decodedBytesPerByte*len(text)), defaults: defaults}
+		start := len(dst)
+		dst, _, err := w.value(dst, c.layout, v, 0)
+		if err == nil && c.isBytes() {
+			dst = append(dst[:start], (&avroReader{rest: dst[start:]}).bytes(c.layout)...)
 		}
-		w := avroWriter{budget: budget(decodedLargeBytes + decodedBytesPerByte*len(text))}
-		payload, _, err := w.value(nil, c.layout, v, 0)
-		if err != nil {
-			return nil, err
-		}
-		if c.isBytes() {
-			payload = (&avroReader{rest: payload}).bytes(c.layout)
-		}
-		return append(dst, payload...), nil
+		return dst, err
 	}
-	return &Encoder{appendPayload: appendPayload}, nil
+	return &Encoder{write: write}, nil
 }
 
 func (c avroCodec) memoryBytes() int {

@@ -33,7 +33,7 @@ type avroReader struct {
 }
 
 func newAvroReader(payload []byte, memory budget) *avroReader {
-	return &avroReader{rest: payload, json: make([]byte, 0, 2*len(payload)),
+	return &avroReader{rest: payload, json: make([]byte, 0, 64+2*len(payload)),
 		budget: memory, chooser: avroWriter{budget: memory}}
 }
 
@@ -167,7 +167,7 @@ func (r *avroReader) primitive(kind avroKind) {
 		if !utf8.Valid(text) {
 			r.hidden = errors.New("bytes of a string that are not UTF-8")
 		}
-		r.json = appendString(r.json, string(text))
+		r.json = appendString(r.json, text)
 	}
 }
 
@@ -237,9 +237,16 @@ func (r *avroReader) blocks(t *avroType, depth int) (tree any) {
 }
 
 // appendString replaces bytes that are not UTF-8.
-func appendString(dst []byte, text string) []byte {
-	dst = append(dst, '"')
-	for _, c := range text {
+func appendString[T string | []byte](dst []byte, text T) []byte {
+	plain := 0
+	for plain < len(text) && text[plain]-' ' <= '~'-' ' && text[plain] != '"' && text[plain] != '\\' {
+		plain++
+	}
+	dst = append(append(dst, '"'), text[:plain]...)
+	if plain == len(text) {
+		return append(dst, '"')
+	}
+	for _, c := range string(text[plain:]) {
 		if c < utf8.RuneSelf {
 			dst = appendEscaped(dst, byte(c))
 		} else {

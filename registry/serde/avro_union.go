@@ -2,6 +2,7 @@ package serde
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -42,6 +43,30 @@ type choice struct {
 	data    []byte
 	fit     fit
 	err     error
+}
+
+// optional is a shortcut for the usual union, of null and one other type, in which the kind of the
+// value tells the branch. It leaves wrappers and errors to choose.
+func (w *avroWriter) optional(dst []byte, union *avroType, v *jsontree.Value, depth int) (_ []byte, ok bool) {
+	if w.triesAll || w.inDefault || len(union.parts) != 2 {
+		return nil, false
+	}
+	null := 0
+	if union.parts[0].kind != avroNull {
+		null = 1
+	}
+	other := union.parts[1-null]
+	switch {
+	case union.parts[null].kind != avroNull, other.kind == avroNull, other.kind == avroUnion:
+		return nil, false
+	case v.Kind == jsontree.Null:
+		return binary.AppendVarint(dst, int64(null)), true
+	case v.Kind == jsontree.Object && len(v.Items) == 1 && union.branchNamed(v.Items[0].Name) >= 0:
+		return nil, false
+	}
+	dst, _, err := w.value(binary.AppendVarint(dst, int64(1-null)), other, v, depth)
+	w.triesAll = w.triesAll || err != nil
+	return dst, err == nil
 }
 
 func (w *avroWriter) choose(union *avroType, v *jsontree.Value, depth int) choice {
@@ -89,6 +114,9 @@ func (w *avroWriter) try(union *avroType, branch int, v *jsontree.Value, depth i
 		return choice{err: err}
 	}
 	data, how, err := w.value(nil, union.parts[branch], v, depth)
+	if kind := union.parts[branch].kind; err == nil && kind.isFloat() {
+		how = floatFit(kind, v)
+	}
 	return choice{branch: branch, data: data, fit: how, err: err}
 }
 

@@ -29,6 +29,16 @@ type avroWriter struct {
 	inDefault bool
 	// choices keeps nested unions from being tried again for each branch around them.
 	choices map[unionValue]choice
+	// triesAll is set once the shortcut for optional values has failed. It then stays off, because
+	// each enclosing union would otherwise repeat the work.
+	triesAll bool
+	// defaults, unless it is nil, keeps the defaults that have been parsed.
+	defaults map[avroField]*jsontree.Value
+}
+
+type avroField struct {
+	record *avroType
+	index  int
 }
 
 func appendSized[T string | []byte](dst []byte, data T) []byte {
@@ -46,6 +56,9 @@ func (w *avroWriter) value(dst []byte, t *avroType, v *jsontree.Value, depth int
 	case t.logical != nil && !w.inDefault:
 		return t.logical.write(dst, t, v)
 	case t.kind == avroUnion:
+		if written, ok := w.optional(dst, t, v, depth); ok {
+			return written, fitNatural, nil
+		}
 		chosen := w.choose(t, v, depth)
 		return append(binary.AppendVarint(dst, int64(chosen.branch)), chosen.data...), fitNatural, chosen.err
 	case t.kind == avroRecord && v.Kind == jsontree.Object:
@@ -64,7 +77,8 @@ func (w *avroWriter) value(dst []byte, t *avroType, v *jsontree.Value, depth int
 		}
 		return append(dst, 0), fitNatural, nil
 	case t.kind.isFloat() && (v.Kind == jsontree.Number || avroschema.IsFloatName(v.Text)):
-		return writeFloat(dst, t.kind, v)
+		dst, err = writeFloat(dst, t.kind, v)
+		return dst, fitNatural, err // a union asks floatFit
 	case (t.kind == avroInt || t.kind == avroLong) && v.Kind == jsontree.Number:
 		n, err := parseInteger(v.Text, t.kind.bits())
 		if !isIntegerLiteral(v.Text) {
@@ -77,23 +91,28 @@ func (w *avroWriter) value(dst []byte, t *avroType, v *jsontree.Value, depth int
 	return nil, 0, &kindError{v, t.label()}
 }
 
-func writeFloat(dst []byte, kind avroKind, v *jsontree.Value) (_ []byte, how fit, _ error) {
+func writeFloat(dst []byte, kind avroKind, v *jsontree.Value) ([]byte, error) {
 	f, err := parseFloat(v.Text, kind.bits())
-	if v.Kind == jsontree.String || isIntegerLiteral(v.Text) {
-		how = fitClose
-	}
-	if err == nil && v.Kind == jsontree.Number {
-		if jsontree.CanonicalNumber(v.Text) != jsontree.CanonicalNumber(strconv.FormatFloat(f, 'f', -1, 64)) {
-			how = fitRounded
-		}
-		if f != v.Float() {
-			how = fitRoundedToFloat
-		}
-	}
 	if kind == avroFloat {
-		return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(f))), how, err
+		return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(f))), err
 	}
-	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f)), how, err
+	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f)), err
+}
+
+// floatFit takes a value that writeFloat has accepted. It costs several times as much as writing.
+func floatFit(kind avroKind, v *jsontree.Value) fit {
+	if v.Kind == jsontree.String {
+		return fitClose
+	}
+	switch f, _ := strconv.ParseFloat(v.Text, kind.bits()); {
+	case f != v.Float():
+		return fitRoundedToFloat
+	case jsontree.CanonicalNumber(v.Text) != jsontree.CanonicalNumber(strconv.FormatFloat(f, 'f', -1, 64)):
+		return fitRounded
+	case isIntegerLiteral(v.Text):
+		return fitClose
+	}
+	return fitNatural
 }
 
 func writeText(dst []byte, t *avroType, v *jsontree.Value) ([]byte, fit, error) {
@@ -145,9 +164,11 @@ func (w *avroWriter) block(dst []byte, t *avroType, v *jsontree.Value, depth int
 }
 
 func (w *avroWriter) record(dst []byte, t *avroType, v *jsontree.Value, depth int) (_ []byte, how fit, err error) {
-	given := make([]*jsontree.Value, len(t.names))
-	for _, member := range v.Items {
-		if i, known := t.named.positions[member.Name]; known {
+	given := append(make([]*jsontree.Value, 0, 32), make([]*jsontree.Value, len(t.names))...)
+	for at, member := range v.Items {
+		if at < len(t.names) && t.names[at] == member.Name {
+			given[at] = member
+		} else if i, known := t.named.positions[member.Name]; known {
 			given[i] = member
 		} else if !w.inDefault {
 			return nil, 0, fmt.Errorf("%s has no field %.60q", t.label(), member.Name)
@@ -159,7 +180,7 @@ func (w *avroWriter) record(dst []byte, t *avroType, v *jsontree.Value, depth in
 			dst, _, err = w.value(dst, t.parts[i], member, depth)
 		case t.named.defaults[i] != nil:
 			how = fitClose
-			dst, err = w.defaultValue(dst, t.parts[i], t.named.defaults[i], depth)
+			dst, err = w.defaultValue(dst, avroField{t, i}, depth)
 		default:
 			return nil, 0, fmt.Errorf("the field %.60q of %s is missing, and has no default", t.names[i], t.label())
 		}
@@ -170,13 +191,19 @@ func (w *avroWriter) record(dst []byte, t *avroType, v *jsontree.Value, depth in
 	return dst, how, nil
 }
 
-func (w *avroWriter) defaultValue(dst []byte, t *avroType, text []byte, depth int) ([]byte, error) {
+func (w *avroWriter) defaultValue(dst []byte, field avroField, depth int) (_ []byte, err error) {
+	t, text := field.record.parts[field.index], field.record.named.defaults[field.index]
 	if err := w.budget.spend(len(text)); err != nil {
 		return nil, err
 	}
-	v, err := jsontree.Parse(text)
-	if err != nil {
-		return nil, err
+	v := w.defaults[field]
+	if v == nil {
+		if v, err = jsontree.Parse(text); err != nil {
+			return nil, err
+		}
+		if w.defaults != nil {
+			w.defaults[field] = v
+		}
 	}
 	nested := w.inDefault
 	w.inDefault = true

@@ -49,7 +49,7 @@ func TestContextsAndDeletedReferences(t *testing.T) {
 	for _, name := range []string{":.staging:orders-value", ":.staging:orders-value:1", ":.staging:1"} {
 		encoder, err := r.Encoder(t.Context(), name, "")
 		testutil.Must(t, err)
-		if wire, err := encoder.Encode([]byte(`{"f0":7}`)); err != nil || string(wire) != string(part.Data) {
+		if wire, err := encoder.Append(nil, []byte(`{"f0":7}`)); err != nil || string(wire) != string(part.Data) {
 			t.Errorf("%s stores %q, %v", name, wire, err)
 		}
 	}

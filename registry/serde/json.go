@@ -37,17 +37,30 @@ func (jsonCodec) decode(payload []byte) (Decoded, error) {
 func (c jsonCodec) memoryBytes() int { return c.sizeBytes }
 
 func (c jsonCodec) encoder(string) (*Encoder, error) {
+	v, err := newJSONValidator(c.bundle)
+	if err != nil {
+		return nil, err
+	}
+	write := func(dst, text []byte, parsed *jsontree.Value) ([]byte, error) {
+		dst = append(dst, bytes.TrimSpace(text)...)
+		if v.usual.accepts(parsed) {
+			return dst, nil
+		}
+		return dst, v.validate(parsed)
+	}
+	return &Encoder{write: write}, nil
+}
+
+func newJSONValidator(b *bundle) (*jsonValidator, error) {
 	v := &jsonValidator{}
-	source := jsondialect.Source{Text: c.root.Schema, References: c.references, Patterns: v.compilePattern}
+	source := jsondialect.Source{Text: b.root.Schema, References: b.references, Patterns: v.compilePattern}
 	compiled, err := jsondialect.Compile(source)
 	if err != nil {
 		return nil, fmt.Errorf("the schema cannot be used: %.500s", oneLine(err.Error()))
 	}
 	v.schema = compiled.Root
-	appendPayload := func(dst, text []byte) ([]byte, error) {
-		return append(dst, bytes.TrimSpace(text)...), v.validate(text)
-	}
-	return &Encoder{appendPayload: appendPayload}, nil
+	v.usual = usualSchemas{}.of(compiled.Root)
+	return v, nil
 }
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
@@ -55,17 +68,14 @@ func oneLine(text string) string { return strings.Join(strings.Fields(text), " "
 // jsonValidator checks one value at a time.
 type jsonValidator struct {
 	schema *jsonschema.Schema
+	usual  *usualSchema
 	// undecided is the failure of a pattern, for which the library has no result.
 	undecided error
 	// linearParts counts towards linearPatternParts.
 	linearParts int
 }
 
-func (v *jsonValidator) validate(text []byte) error {
-	parsed, err := jsontree.Parse(text)
-	if err != nil {
-		return err
-	}
+func (v *jsonValidator) validate(parsed *jsontree.Value) (err error) {
 	tree := parsed.Native(func(scalar *jsontree.Value) any {
 		if scalar.Kind == jsontree.String {
 			return scalar.Text

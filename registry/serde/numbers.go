@@ -104,7 +104,14 @@ func (d decimal) appendTo(dst []byte) []byte {
 	return append(dst, digits[:point]+"."+digits[point:]...)
 }
 
-func isIntegerLiteral(text string) bool { return !strings.ContainsAny(text, ".eE") }
+func isIntegerLiteral(text string) bool {
+	for i := range len(text) {
+		if c := text[i]; c == '.' || c == 'e' || c == 'E' {
+			return false
+		}
+	}
+	return true
+}
 
 // parseInteger also takes whole numbers such as 5.0 and 1e3.
 func parseInteger(text string, bits int) (int64, error) {
@@ -134,6 +141,9 @@ func parseFloat(text string, bits int) (float64, error) {
 		return math.Float64frombits(0x7ff8 << 48), nil // the one that Java and Python write
 	}
 	f, err := strconv.ParseFloat(text, bits)
+	if err == nil && f != 0 && text[len(text)-1] != '0' && text[len(text)-1] != '.' && strings.IndexByte(text, '.') >= 0 {
+		return f, nil // the usual fraction
+	}
 	if errors.Is(err, strconv.ErrSyntax) {
 		return 0, fmt.Errorf("%.60q is not a number", text)
 	}

@@ -33,15 +33,26 @@ func (c *protobufCodec) decode(payload []byte) (Decoded, error) {
 	if err != nil {
 		return Decoded{}, err
 	}
-	message, err := c.unmarshal(path, payload)
+	types := c.typesAt(path)
+	if len(types) == 0 {
+		return Decoded{}, fmt.Errorf("it has no message type with the index %v", path)
+	}
+	if text, ok := c.printUsual(types[0], payload); ok {
+		return c.decoded(types[0], text), nil
+	}
+	message, err := c.unmarshal(types, payload)
 	if err != nil {
 		return Decoded{}, err
 	}
-	t := message.Descriptor()
 	text, err := c.toJSON(message, c.budgetFor(payload))
+	decoded := c.decoded(message.Descriptor(), text)
+	decoded.Hidden = func() error { return c.findUnknown(message) }
+	return decoded, err
+}
+
+func (c *protobufCodec) decoded(t protoreflect.MessageDescriptor, text []byte) Decoded {
 	return Decoded{Format: "protobuf", MessageType: string(t.FullName()), JSON: text,
-		Tree:   func() any { return c.treeOf(t, text) },
-		Hidden: func() error { return c.findUnknown(message) }}, err
+		Tree: func() any { return c.treeOf(t, text) }, Hidden: func() error { return nil }}
 }
 
 // findUnknown also looks into nested messages and the contents of an Any.
@@ -54,13 +65,9 @@ func (c *protobufCodec) findUnknown(message protoreflect.Message) error {
 	}, nil)
 }
 
-// unmarshal takes the first type at the path that knows all fields of the payload. Failing that, it
+// unmarshal takes the first of the types that knows all fields of the payload. Failing that, it
 // takes the first, since the writer may have had a newer version of it.
-func (c *protobufCodec) unmarshal(path []int64, payload []byte) (first protoreflect.Message, firstErr error) {
-	types := c.typesAt(path)
-	if len(types) == 0 {
-		return nil, fmt.Errorf("it has no message type with the index %v", path)
-	}
+func (c *protobufCodec) unmarshal(types []protoreflect.MessageDescriptor, payload []byte) (first protoreflect.Message, firstErr error) {
 	for i, t := range types {
 		message, err := (&protobufReader{types: c.types, budget: c.budgetFor(payload)}).unmarshal(t, payload, 0)
 		if err == nil && len(message.GetUnknown()) == 0 {
@@ -105,16 +112,31 @@ func (c *protobufCodec) encoder(name string) (*Encoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	appendPayload := func(dst, text []byte) ([]byte, error) {
-		text, err := protobufWalk{types: c.types, visit: prepareInput, isInput: true}.rewrite(t, text)
+	writer := protobufWriter{codec: c, layouts: map[protoreflect.FullName]*protobufLayout{}}
+	layout := writer.layoutOf(t.MessageDescriptor)
+	write := func(dst, text []byte, v *jsontree.Value) ([]byte, error) {
+		dst = t.appendIndex(dst)
+		if written, ok := writer.root(dst, layout, v); ok {
+			return written, nil
+		}
+		v, err := jsontree.Parse(text) // the writer may have changed a part
 		if err != nil {
 			return nil, err
 		}
-		message := dynamicpb.NewMessage(t.MessageDescriptor)
-		if err := (protojson.UnmarshalOptions{Resolver: c.types}).Unmarshal(text, message); err != nil {
-			return nil, err
-		}
-		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(t.appendIndex(dst), message)
+		return c.marshal(dst, t.MessageDescriptor, v)
 	}
-	return &Encoder{MessageType: string(t.FullName()), appendPayload: appendPayload}, nil
+	return &Encoder{MessageType: string(t.FullName()), write: write}, nil
+}
+
+// marshal converts any message, with the library. It changes v.
+func (c *protobufCodec) marshal(dst []byte, t protoreflect.MessageDescriptor, v *jsontree.Value) ([]byte, error) {
+	if err := (protobufWalk{types: c.types, visit: prepareInput, isInput: true}).message(t, v); err != nil {
+		return nil, err
+	}
+	message := dynamicpb.NewMessage(t)
+	text := v.Append(nil, jsontree.Style{Quote: appendString})
+	if err := (protojson.UnmarshalOptions{Resolver: c.types}).Unmarshal(text, message); err != nil {
+		return nil, err
+	}
+	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, message)
 }

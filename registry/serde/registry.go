@@ -17,6 +17,7 @@ import (
 
 	shares "kaas/internal/budget"
 	"kaas/internal/contain"
+	"kaas/internal/jsontree"
 	"kaas/internal/limits"
 )
 
@@ -119,14 +120,28 @@ type Encoder struct {
 	// MessageType is the full name of a Protobuf message.
 	MessageType string
 
-	id            int
-	appendPayload func(dst, json []byte) ([]byte, error)
+	id     int
+	codec  codec
+	parser jsontree.Parser
+	// write gets the JSON as it was typed, and parsed. It may change the parsed form.
+	write func(dst, text []byte, v *jsontree.Value) ([]byte, error)
 }
 
-// Encode returns a key or a value that begins with the schema's id.
-func (e *Encoder) Encode(json []byte) (_ []byte, err error) {
+// Append appends a key or a value that begins with the schema's id.
+func (e *Encoder) Append(dst, json []byte) (_ []byte, err error) {
 	defer recoverTo(&err)
-	return e.appendPayload(binary.BigEndian.AppendUint32([]byte{0}, uint32(e.id)), json)
+	return e.appendPayload(binary.BigEndian.AppendUint32(append(dst, 0), uint32(e.id)), json)
+}
+
+func (e *Encoder) appendPayload(dst, json []byte) ([]byte, error) {
+	v, err := e.parser.Parse(json)
+	if err != nil {
+		return nil, err
+	}
+	if dst, err = e.write(dst, json, v); err != nil {
+		e.parser = jsontree.Parser{} // the error may refer to the parsed values
+	}
+	return dst, err
 }
 
 // Encoder downloads a schema. name is a schema's id, a subject, or SUBJECT:VERSION.
@@ -150,8 +165,23 @@ func (r *Registry) Encoder(ctx context.Context, name, messageType string) (_ *En
 	if err != nil {
 		return nil, err
 	}
-	e.id = found.id
+	e.id, e.codec = found.id, c
 	return e, nil
+}
+
+// Clone returns an encoder with the same schema, for another goroutine.
+func (e *Encoder) Clone() (_ *Encoder, err error) {
+	defer recoverTo(&err)
+	name := e.MessageType
+	if name != "" {
+		name = "." + name
+	}
+	clone, err := e.codec.encoder(name)
+	if err != nil {
+		return nil, err
+	}
+	clone.id, clone.codec = e.id, e.codec
+	return clone, nil
 }
 
 // schemaAt downloads in the background, so that a caller that gives up does not fail the others.

@@ -72,13 +72,13 @@ func TestFormatsInBothDirections(t *testing.T) {
 	} {
 		encoder, err := r.Encoder(t.Context(), c.name, c.messageType)
 		testutil.Must(t, err)
-		if wire, err := encoder.Encode([]byte(c.json)); err != nil || string(wire) != c.wire {
+		if wire, err := encoder.Append(nil, []byte(c.json)); err != nil || string(wire) != c.wire {
 			t.Errorf("%s is encoded as %q, %v", c.json, wire, err)
 		}
 		if decoded, err := r.Decode(t.Context(), valueOf(c.wire)); err != nil || string(decoded.JSON) != c.json {
 			t.Errorf("%q is decoded as %s, %v", c.wire, decoded.JSON, err)
 		}
-		if _, err := encoder.Encode([]byte(`{"id":"x"}`)); err == nil {
+		if _, err := encoder.Append(nil, []byte(`{"id":"x"}`)); err == nil {
 			t.Errorf("%s takes a value of another shape", c.name)
 		}
 	}

@@ -4,9 +4,9 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -88,7 +88,7 @@ type consumer struct {
 	session *Session
 	client  *kgo.Client
 	out     *bufio.Writer
-	json    *json.Encoder
+	json    io.Writer
 	escape  bool // the output is a terminal
 	printed int64
 	shown   *progress
@@ -124,7 +124,7 @@ func (s *Session) Consume(ctx context.Context, options Consume) error {
 		return err
 	}
 	c := &consumer{Consume: options, session: s, out: bufio.NewWriterSize(s.Out, 64<<10), escape: isTerminal(s.Out), positions: places{}}
-	c.json, c.unreadable = newJSONEncoder(c.out, c.escape), map[string]time.Time{}
+	c.json, c.unreadable = newJSONWriter(c.out, c.escape), map[string]time.Time{}
 	start, run := c.start, c.run
 	if c.ShareGroup != "" {
 		share := &shareConsumer{consumer: c, quiet: map[topicPartition]quietSince{}}

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"fmt"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -15,7 +15,8 @@ func (c *consumer) writeRecord(m *message) error {
 		return err
 	}
 	if c.session.JSON {
-		return c.json.Encode(encodeRecord(m))
+		_, err := c.json.Write(appendRecord(c.out.AvailableBuffer(), m))
+		return err
 	}
 	const explainedRecords = 10
 	if problem := m.Problem(); problem != nil && !c.Raw && c.scan.explained < explainedRecords {
@@ -48,9 +49,9 @@ func (c *consumer) fieldOf(m *message, name string) []byte {
 	case "topic":
 		return []byte(m.Topic)
 	case "partition":
-		return fmt.Append(nil, m.Partition)
+		return strconv.AppendInt(nil, int64(m.Partition), 10)
 	case "offset":
-		return fmt.Append(nil, m.Offset)
+		return strconv.AppendInt(nil, m.Offset, 10)
 	case "headers":
 		pairs := make([]string, len(m.Headers))
 		for i, h := range m.Headers {

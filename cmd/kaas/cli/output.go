@@ -35,11 +35,15 @@ func Escape(text string) string {
 	return out.String()
 }
 
-func newJSONEncoder(out io.Writer, toTerminal bool) *json.Encoder {
+func newJSONWriter(out io.Writer, toTerminal bool) io.Writer {
 	if toTerminal {
-		out = terminalJSON{out}
+		return terminalJSON{out}
 	}
-	encoder := json.NewEncoder(out)
+	return out
+}
+
+func newJSONEncoder(out io.Writer, toTerminal bool) *json.Encoder {
+	encoder := json.NewEncoder(newJSONWriter(out, toTerminal))
 	encoder.SetEscapeHTML(false)
 	return encoder
 }

@@ -16,7 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/cpu"
 
+	"kaas/internal/jsontree"
 	"kaas/internal/text"
 	"kaas/registry/serde"
 )
@@ -70,16 +72,26 @@ func compressionCodec(name string) (kgo.CompressionCodec, bool) {
 	return c, ok
 }
 
-// producer is shared by the goroutine that reads, franz-go's callbacks and the one that waits.
+// producer is shared by the goroutines that read and send, franz-go's callbacks and the one that waits.
 type producer struct {
 	Produce
-	client                      *kgo.Client
-	maxBytes                    int32
-	sent, settled, acknowledged atomic.Int64
-	encodeKey, encodeValue      encoder
-	registry                    func() (*serde.Registry, error)
-	notice                      func(format string, args ...any)
-	refused                     chan error // the first failure of a record
+	client                 *kgo.Client
+	maxBytes               int32
+	encodeKey, encodeValue encoder
+	registry               func() (*serde.Registry, error)
+	notice                 func(format string, args ...any)
+	refused                chan error // the first failure of a record
+
+	// Different goroutines write each of these groups for every record.
+	_ cpu.CacheLinePad
+	// current is the record of the last line. It points into the reader's buffers.
+	current kgo.Record
+	parser  jsontree.Parser
+	_       cpu.CacheLinePad
+	sent    atomic.Int64
+	_       cpu.CacheLinePad
+
+	failed, acknowledged atomic.Int64
 }
 
 // Produce sends standard input to a topic. It returns nil only if it has read all of the input and
@@ -168,7 +180,7 @@ func (s *Session) awaitProducer(ctx context.Context, p *producer) error {
 	reading, stopReading := context.WithCancel(ctx)
 	defer stopReading()
 	read := make(chan error, 1)
-	go func() { read <- p.send(reading, s.In) }() // a read of standard input cannot be canceled
+	go func() { read <- p.send(reading, s.In) }()
 	shown := s.newProgress(s.In)
 	defer shown.clear()
 	tick := time.NewTicker(100 * time.Millisecond)
@@ -189,7 +201,7 @@ func (s *Session) awaitProducer(ctx context.Context, p *producer) error {
 		case err := <-read:
 			finish(err)
 		case <-interrupted:
-			finish(errors.New("interrupted before the end of the input"))
+			finish(errInterrupted)
 		case err := <-p.refused:
 			finish(err)
 		case err := <-flushed:
@@ -199,7 +211,7 @@ func (s *Session) awaitProducer(ctx context.Context, p *producer) error {
 			return cmp.Or(result, err)
 		case now := <-tick.C:
 			shown.update("%s acknowledged", counted(p.acknowledged.Load(), "record", "records"))
-			if n := p.settled.Load(); n != settled || n == p.sent.Load() {
+			if n := p.acknowledged.Load() + p.failed.Load(); n != settled || n == p.sent.Load() {
 				settled, lastChange = n, now
 			} else if now.Sub(lastChange) > s.Timeout {
 				if s.isFollowing(ctx, p.Topic) {
@@ -212,66 +224,63 @@ func (s *Session) awaitProducer(ctx context.Context, p *producer) error {
 	}
 }
 
-func (p *producer) send(ctx context.Context, input io.Reader) error {
+var errInterrupted = errors.New("interrupted before the end of the input")
+
+// read passes the records of the input to the pipeline. It returns io.EOF after the last.
+func (p *producer) read(ctx context.Context, input io.Reader, to *pipeline) error {
 	maxLineBytes := int(p.maxBytes)
 	if p.Input == "json" {
 		maxLineBytes *= len(`\u0000`)
 	}
 	lines := newLineReader(input, maxLineBytes, p.Input == "binary-lines")
+	var key []byte
+	if p.Key != nil {
+		key = append([]byte{}, *p.Key...)
+	}
 	for number := 1; ; number++ {
 		r, err := p.next(ctx, input, lines, number)
 		switch {
 		case ctx.Err() != nil:
-			return errors.New("interrupted before the end of the input")
+			return errInterrupted
 		case err == io.EOF:
-			return nil
+			return err
 		case err == errTooLong:
 			return p.tooLarge(number)
 		case err == text.ErrEncoding && p.Input == "lines":
 			return fmt.Errorf("line %d of the input: %w, or send binary data with --input binary-lines or raw", number, err)
 		case err != nil:
-			return fmt.Errorf("line %d of the input: %w", number, err)
+			return lineError(number, err)
 		case r == nil:
 			continue
 		}
-		if r.Key == nil && p.Key != nil {
-			r.Key = append([]byte{}, *p.Key...)
+		if r.Key == nil {
+			r.Key = key
 		}
 		if len(r.Key)+len(r.Value) > int(p.maxBytes) {
 			return p.tooLarge(number)
 		}
-		if err := cmp.Or(p.encodeKey.apply(r, &r.Key), p.encodeValue.apply(r, &r.Value)); err != nil {
-			return fmt.Errorf("line %d of the input: %w", number, err)
-		}
-		for _, header := range p.Headers {
-			key, value, _ := strings.Cut(header, "=")
-			r.Headers = append(r.Headers, kgo.RecordHeader{Key: key, Value: append([]byte{}, value...)})
-		}
-		if p.Partition != nil {
-			r.Partition = *p.Partition
-		}
-		p.sent.Add(1)
-		p.client.Produce(context.WithoutCancel(ctx), r, func(_ *kgo.Record, err error) { p.settle(number, err) })
+		to.add(r, number)
 	}
+}
+
+func lineError(number int, err error) error {
+	return fmt.Errorf("line %d of the input: %w", number, err)
 }
 
 func (p *producer) tooLarge(number int) error {
 	return failure("line", strconv.Itoa(number), kerr.MessageTooLarge, fmt.Sprintf("the record is larger than %d bytes", p.maxBytes))
 }
 
-func (p *producer) settle(number int, err error) {
-	defer p.settled.Add(1)
-	if err == nil {
-		p.acknowledged.Add(1)
-		return
-	}
+func (p *producer) refuse(number int, err error) {
 	select {
 	case p.refused <- failure("line", fmt.Sprintf("%d to topic %s", number, p.Topic), err, ""):
 	default:
 	}
+	p.failed.Add(1)
 }
 
 // next returns the record of the next line, or nil for a blank line where JSON or a key is expected.
+// The record is valid until the next call.
 func (p *producer) next(ctx context.Context, in io.Reader, lines *lineReader, number int) (*kgo.Record, error) {
 	switch p.Input {
 	case "raw":
@@ -281,18 +290,22 @@ func (p *producer) next(ctx context.Context, in io.Reader, lines *lineReader, nu
 		value, err := io.ReadAll(io.LimitReader(in, int64(p.maxBytes)+1))
 		return &kgo.Record{Value: value}, err
 	case "json":
-		line, err := lines.next()
+		line, err := lines.borrow()
 		if err != nil || len(bytes.TrimSpace(line)) == 0 {
 			return nil, err
 		}
+		if p.readUsualJSONLine(line) {
+			return &p.current, nil
+		}
 		return p.readJSONLine(ctx, line)
 	}
-	line, err := lines.next()
+	line, err := lines.borrow()
 	if err == nil && p.encodeValue.schema != nil && len(bytes.TrimSpace(line)) == 0 {
 		return nil, nil
 	}
 	if err != nil || p.KeySeparator == "" {
-		return &kgo.Record{Value: line}, err
+		p.current.Key, p.current.Value = nil, line
+		return &p.current, err
 	}
 	key, value, found := bytes.Cut(line, []byte(p.KeySeparator))
 	if !found && len(bytes.TrimSpace(line)) == 0 {
@@ -300,5 +313,6 @@ func (p *producer) next(ctx context.Context, in io.Reader, lines *lineReader, nu
 	} else if !found {
 		return nil, fmt.Errorf("it has no key separator %q", p.KeySeparator)
 	}
-	return &kgo.Record{Key: key, Value: value}, nil
+	p.current.Key, p.current.Value = key, value
+	return &p.current, nil
 }

@@ -28,6 +28,8 @@ type encoder struct {
 	schema *serde.Encoder
 	// warned is set once the user knows that decoded JSON is ignored.
 	warned bool
+	// encoded is the buffer for the last result.
+	encoded []byte
 }
 
 func (s *Session) prepareEncoders(ctx context.Context, p *producer) error {
@@ -65,14 +67,25 @@ func (p *producer) findSchema(ctx context.Context, e *encoder) error {
 	return err
 }
 
-// apply encodes data, which is the key or the value of r. It leaves a null as it is.
+// clone returns an encoder for another goroutine.
+func (e *encoder) clone() (_ encoder, err error) {
+	clone := encoder{role: e.role}
+	if e.schema != nil {
+		clone.schema, err = e.schema.Clone()
+	}
+	return clone, err
+}
+
+// apply encodes data, which is the key or the value of r. It leaves a null as it is. The result is
+// valid until the next call.
 func (e *encoder) apply(r *kgo.Record, data *[]byte) (err error) {
 	if e.schema == nil || *data == nil {
 		return nil
 	}
-	if *data, err = e.schema.Encode(*data); err != nil {
+	if e.encoded, err = e.schema.Append(e.encoded[:0], *data); err != nil {
 		return fmt.Errorf("the %s is not JSON that fits its schema: %.300v", e.role, err)
 	}
+	*data = e.encoded
 	// The id is now in the first bytes, and a deserializer would prefer a copied header to them.
 	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == e.role.Header() })
 	return nil

@@ -25,22 +25,41 @@ type lineReader struct {
 	verbatim bool
 	// end is 0 before the first line.
 	end byte
+	// long is the buffer for a line that in does not hold in one piece.
+	long []byte
 }
 
 func newLineReader(in io.Reader, maxBytes int, verbatim bool) *lineReader {
-	if !verbatim {
-		in = text.NewReader(bufio.NewReaderSize(in, inputBufferBytes))
-	}
 	return &lineReader{in: bufio.NewReaderSize(in, inputBufferBytes), maxBytes: maxBytes, verbatim: verbatim}
 }
 
 // next returns a line without its end, which the last line may lack, or io.EOF.
 func (r *lineReader) next() ([]byte, error) {
+	line, err := r.borrow()
+	return bytes.Clone(line), err
+}
+
+// convertIfMarked spares input without a byte order mark the copies of a conversion.
+func (r *lineReader) convertIfMarked() error {
+	start, err := r.in.Peek(1)
+	if err == nil && start[0] >= text.ByteOrderMark[0] { // the marks of UTF-16 begin with higher bytes
+		r.in = bufio.NewReaderSize(text.NewReader(r.in), inputBufferBytes)
+	}
+	return err
+}
+
+// borrow is next for a caller that needs the line only until the next call.
+func (r *lineReader) borrow() ([]byte, error) {
 	first := r.end == 0 && !r.verbatim
+	if first {
+		if err := r.convertIfMarked(); err != nil {
+			return nil, err
+		}
+	}
 	r.end = cmp.Or(r.end, '\n')
 	line, err := r.read()
 	if first && (err == io.EOF || err == errTooLong) && bytes.IndexByte(line, '\n') < 0 && bytes.IndexByte(line, '\r') >= 0 && !isBinary(line) {
-		var rest io.Reader = bytes.NewReader(line)
+		var rest io.Reader = bytes.NewReader(bytes.Clone(line))
 		if err == errTooLong {
 			rest = io.MultiReader(rest, r.in)
 		}
@@ -70,10 +89,14 @@ func (r *lineReader) next() ([]byte, error) {
 
 // read returns a line with its end. With an error, it returns what it has consumed.
 func (r *lineReader) read() ([]byte, error) {
-	line := []byte{}
+	r.long = r.long[:0]
 	for {
-		part, err := r.in.ReadSlice(r.end)
-		if line = append(line, part...); len(line) > r.maxBytes {
+		line, err := r.in.ReadSlice(r.end)
+		if len(r.long) > 0 || err == bufio.ErrBufferFull {
+			r.long = append(r.long, line...)
+			line = r.long
+		}
+		if len(line) > r.maxBytes {
 			return line, errTooLong
 		}
 		if err != bufio.ErrBufferFull {
