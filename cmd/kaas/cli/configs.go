@@ -56,11 +56,20 @@ type Config = kmsg.DescribeConfigsResponseResourceConfig
 
 func (s *Session) configsOf(ctx context.Context, r ConfigResource) ([]configEntry, error) {
 	configs, err := s.Configs(ctx, r)
+	return entriesOf(configs), err
+}
+
+func entriesOf(configs []Config) []configEntry {
 	entries := []configEntry{}
 	for _, c := range configs {
 		entries = append(entries, configEntry{c.Name, c.Value, c.Source.String(), c.IsSensitive})
 	}
-	return entries, err
+	return entries
+}
+
+func sortConfigs(configs []Config) []Config {
+	slices.SortFunc(configs, func(a, b Config) int { return strings.Compare(a.Name, b.Name) })
+	return configs
 }
 
 // Configs returns all settings of a resource with their synonyms, sorted by name.
@@ -72,8 +81,7 @@ func (s *Session) Configs(ctx context.Context, r ConfigResource) ([]Config, erro
 		return nil, failure("configs of "+r.kind(), r.shownName(), cmp.Or(err, answered(false)), "")
 	}
 	described := response.Resources[0]
-	slices.SortFunc(described.Configs, func(a, b Config) int { return strings.Compare(a.Name, b.Name) })
-	return described.Configs, codeFailure("configs of "+r.kind(), r.shownName(), described.ErrorCode, described.ErrorMessage)
+	return sortConfigs(described.Configs), codeFailure("configs of "+r.kind(), r.shownName(), described.ErrorCode, described.ErrorMessage)
 }
 
 // brokerResources returns the brokers, or checks the one that r names. franz-go would wait for an unknown one.

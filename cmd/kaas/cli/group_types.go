@@ -64,6 +64,10 @@ func (s *Session) servedKeys(ctx context.Context) (map[kmsg.Key]bool, error) {
 
 func (s *Session) classicGroup(ctx context.Context, name string) (groupDescription, error) {
 	described, err := s.admin.DescribeGroups(ctx, name)
+	return classicGroupIn(described, name, err)
+}
+
+func classicGroupIn(described kadm.DescribedGroups, name string, err error) (groupDescription, error) {
 	classic, found := described[name]
 	if err = cmp.Or(classic.Err, err, answered(found)); err == nil && classic.State == "Dead" {
 		err = kerr.GroupIDNotFound
@@ -83,6 +87,10 @@ func (s *Session) classicGroup(ctx context.Context, name string) (groupDescripti
 
 func (s *Session) consumerGroup(ctx context.Context, name string) (groupDescription, error) {
 	described, err := s.admin.DescribeConsumerGroups(ctx, name)
+	return consumerGroupIn(described, name, err)
+}
+
+func consumerGroupIn(described kadm.DescribedConsumerGroups, name string, err error) (groupDescription, error) {
 	consumer, found := described[name]
 	g := groupDescription{groupSummary: groupSummary{name, "consumer", consumer.State, consumer.Coordinator.NodeID}}
 	for _, m := range consumer.Members {

@@ -103,10 +103,16 @@ func committedIn(group string, fetched kadm.OffsetResponses, err error) (map[str
 	return byTopic, failure("offsets of group", group, err, "")
 }
 
-// addLag lists the partitions that are committed or assigned.
-func (s *Session) addLag(ctx context.Context, g *groupDescription) error {
+// addLag lists the partitions that are committed or assigned. soon is the context for prefetching.
+func (s *Session) addLag(
+	ctx, soon context.Context, g *groupDescription, knownOffsets prefetched[map[string]offsets], knownEnds prefetched[places],
+) error {
 	var failed failures
-	committed, shareLag, err := s.positions(ctx, g.groupSummary)
+	var shareLag map[string]offsets
+	committed, err := knownOffsets.or(g.Name, func() (at map[string]offsets, err error) {
+		at, shareLag, err = s.positions(ctx, g.groupSummary)
+		return at, err
+	})
 	failed.add(err)
 	owners := map[string]map[int32]*string{}
 	note := func(topic string, partition int32, member *string) {
@@ -131,8 +137,12 @@ func (s *Session) addLag(ctx context.Context, g *groupDescription) error {
 			}
 		}
 	}
-	for _, topic := range slices.Sorted(maps.Keys(owners)) {
-		found, err := s.listPlaces(ctx, s.admin.ListEndOffsets, topic)
+	topics := slices.Sorted(maps.Keys(owners))
+	if _, known := knownOffsets[g.Name]; !known { // ends that are older than the offsets would hide lag
+		knownEnds = prefetch(soon, topics, askPlaces(s.admin.ListEndOffsets))
+	}
+	for _, topic := range topics {
+		found, err := knownEnds.or(topic, func() (places, error) { return s.listPlaces(ctx, s.admin.ListEndOffsets, topic) })
 		if !errors.Is(err, kerr.UnknownTopicOrPartition) { // offsets may outlive their topic for a moment
 			failed.add(err)
 		}
@@ -161,12 +171,16 @@ func (s *Session) DescribeGroups(ctx context.Context, names []string, timeLag bo
 	if timeLag {
 		partitions.heading += " LAG-SECONDS"
 	}
+	soon, cancel := s.prefetchContext(ctx)
+	defer cancel()
+	known := prefetch(soon, names, s.askGroups)
+	offsets, ends := s.prefetchLags(soon, known)
 	for _, name := range names {
-		g, err := s.group(ctx, name)
+		g, err := known.or(name, func() (groupDescription, error) { return s.group(ctx, name) })
 		if failed.add(err) {
 			continue
 		}
-		failed.add(s.addLag(ctx, &g))
+		failed.add(s.addLag(ctx, soon, &g, offsets, ends))
 		if timeLag {
 			failed.add(s.addTimeLag(ctx, &g))
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -109,23 +110,35 @@ func (s *Session) DescribeTopics(ctx context.Context, names []string, allConfigs
 	list := []topicDescription{}
 	topics, configs := table{heading: "TOPIC ID PARTITIONS REPLICAS"}, table{heading: "TOPIC CONFIG VALUE SOURCE"}
 	partitions := table{heading: "TOPIC PARTITION LEADER REPLICAS ISR START END"}
+	soon, cancel := s.prefetchContext(ctx)
+	defer cancel()
+	details := prefetch(soon, names, s.askTopics)
+	existing := slices.Collect(maps.Keys(details))
+	knownConfigs := prefetch(soon, existing, s.askTopicConfigs)
+	knownStarts := prefetch(soon, existing, askPlaces(s.admin.ListStartOffsets))
+	knownEnds := prefetch(soon, existing, askPlaces(s.admin.ListEndOffsets))
 	for _, name := range names {
-		detail, err := s.topic(ctx, name)
+		detail, err := details.or(name, func() (kadm.TopicDetail, error) { return s.topic(ctx, name) })
 		if failed.add(err) {
 			continue
 		}
 		t := topicDescription{topicSummary: summarize(detail)}
 		topics.add(name, t.ID, t.PartitionCount, t.ReplicationFactor)
-		t.Configs, err = s.configsOf(ctx, ConfigResource{TopicConfigs, name})
+		t.Configs, err = knownConfigs.or(name, func() ([]configEntry, error) {
+			return s.configsOf(ctx, ConfigResource{TopicConfigs, name})
+		})
 		failed.add(err)
-		t.Configs = slices.DeleteFunc(t.Configs, func(c configEntry) bool {
+		t.Configs = slices.DeleteFunc(slices.Clone(t.Configs), func(c configEntry) bool {
 			return !allConfigs && c.Source != kmsg.ConfigSourceDynamicTopicConfig.String()
 		})
 		for _, c := range t.Configs {
 			configs.add(name, c.Name, c.Value, c.Source)
 		}
-		starts, ends, err := s.bounds(ctx, name, false)
-		failed.add(err)
+		starts, ends := knownStarts[name].ofOneTopic(), knownEnds[name].ofOneTopic()
+		if len(starts) == 0 || len(ends) == 0 {
+			starts, ends, err = s.bounds(ctx, name, false)
+			failed.add(err)
+		}
 		for _, p := range detail.Partitions.Sorted() {
 			d := partitionDescription{p.Partition, p.Leader, orEmpty(p.Replicas), orEmpty(p.ISR), starts.at(p.Partition), ends.at(p.Partition)}
 			t.Partitions = append(t.Partitions, d)
