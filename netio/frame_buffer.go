@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"kaas/internal/bufpool"
+	"kaas/internal/limits"
 )
 
 // This file gives an arriving frame its buffer. Only the connection's owner runs it.
@@ -144,7 +145,28 @@ func (c *Conn) useClaim() {
 		c.claimedAt = time.Now()
 		c.limitTuning()
 	}
+	if c.frameBytes > limits.BufLargestBytes && c.claim.skimmer == nil && c.reuseBuffer() {
+		return
+	}
 	c.enlargeFrame()
+}
+
+// reuseBuffer moves the frame into the idle buffer of an earlier one, which needs no clearing and
+// causes no page faults. That buffer may be up to twice as long, so frames of many sizes need only a
+// few buffers. The difference is counted, and may only come from the first quarter of the share,
+// where it keeps no other frame waiting.
+func (c *Conn) reuseBuffer() bool {
+	share := c.server.frames.share
+	spareBytes := min(max(share.LimitBytes()/4-share.UsedBytes(), 0), int64(c.frameBytes))
+	whole := bufpool.Reuse(c.frameBytes, c.frameBytes+int(spareBytes))
+	if whole == nil {
+		return false
+	}
+	extraBytes := int64(cap(whole.B) - c.frameBytes)
+	c.claim.lane.take(extraBytes)
+	c.claim.bytes += extraBytes
+	c.moveFrame(whole)
+	return true
 }
 
 // enlargeFrame moves the frame into a buffer of its whole length. A huge frame gets that only after

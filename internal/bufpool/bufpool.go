@@ -38,7 +38,7 @@ type Buf struct {
 
 	memory []byte       // whole memory of the class; immutable after make
 	whole  *Buf         // of a part: the buffer that it lies in, which it holds a reference of; else nil
-	class  int32        // index into classes, -1: not pooled; immutable after make
+	class  int32        // index into classes, -1: oversized; immutable after make
 	refs   atomic.Int32 // 1 after Get; the release that takes it to 0 owns the buffer
 	next   *Buf         // free list link; guarded by the class's mutex
 	cache  *class       // of GetOn, which it returns to; nil: the shared class
@@ -138,9 +138,7 @@ func countIdle(class, n int) {
 // Get returns a buffer with len(B) == n and one reference. Its contents are undefined.
 func Get(n int) *Buf {
 	if n > limits.BufLargestBytes {
-		b := &Buf{B: make([]byte, n), class: -1}
-		b.refs.Store(1)
-		return b
+		return getOversized(n)
 	}
 	i := classOf(n)
 	c := &classes[i]
@@ -225,9 +223,7 @@ func (b *Buf) Release() {
 		return
 	}
 	if b.class < 0 {
-		discardedBytes.Add(int64(cap(b.B)))
-		ensureTrimmer()
-		b.B = nil
+		putOversized(b)
 		return
 	}
 	put(b)

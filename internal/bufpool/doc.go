@@ -1,6 +1,7 @@
 // Package bufpool lends byte buffers with a reference count: frames from the network, replies on their way out.
 //
-// A buffer comes from a size class (512 B to 1 MiB, powers of two); larger ones are made and left to the collector.
+// A buffer comes from a size class (512 B to 1 MiB, powers of two); larger ones are reused until the
+// collector takes them (oversized.go).
 // Get and Release do not allocate in steady state. What nobody has used for a while goes back to the collector, so an
 // idle broker keeps no buffers.
 // A part (Buf.Part) is a range of a buffer with a count of its own: the frames of one read share its buffer.

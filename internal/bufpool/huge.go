@@ -53,7 +53,7 @@ func tryHuge(n int, lastTry bool) *Buf {
 			return nil
 		}
 	}
-	return Get(n)
+	return newOversized(n)
 }
 
 // heapRoomBytes returns what can be allocated within the runtime's memory limit.
