@@ -166,7 +166,10 @@ func (s *Server) admit(name string, socket *net.TCPConn, listener *listener) {
 		return
 	}
 	c.socket = &c.gnet
-	s.enroll(c, socket)
+	// The acceptor does not wait for the event loop. In a burst of connections, one wake-up of either
+	// then serves several of them.
+	s.beginEnrollment(c)
+	s.acceptors.Go(func() { s.enroll(c, socket) })
 }
 
 // enter counts a connection. At max.connections it takes the place of a stalled handshake, or waits.
@@ -203,12 +206,16 @@ func waitMessage(verdict admission) string {
 	return "max.connections is reached" + wait
 }
 
-// enroll gives a counted connection to an event loop.
-func (s *Server) enroll(c *Conn, socket *net.TCPConn) {
+// beginEnrollment waits for one of the netEnrollments places, and chooses the connection's loop.
+func (s *Server) beginEnrollment(c *Conn) {
 	s.enrolling <- struct{}{}
-	l := s.fewestConnections()
-	l.engine.assigned.Add(1)
-	c.loop = l
+	c.loop = s.fewestConnections()
+	c.loop.engine.assigned.Add(1)
+}
+
+// enroll gives a counted connection to its event loop. It follows beginEnrollment.
+func (s *Server) enroll(c *Conn, socket *net.TCPConn) {
+	l := c.loop
 	err := s.engine.enroll(socket, c)
 	<-s.enrolling
 	if c.opened.Load() {

@@ -265,6 +265,7 @@ func (s *Server) startHandshake(c *Conn, socket *net.TCPConn, config *tls.Config
 		secure.certificateBytes = certificateBytes(&state)
 		s.quota.recheck()
 		c.socket, c.tlsState = secure, &state
+		s.beginEnrollment(c)
 		s.enroll(c, socket)
 	})
 }

@@ -65,7 +65,7 @@ type Server struct {
 	slowHandshakes logLimiter
 	memoryFaults   logLimiter
 
-	acceptors  sync.WaitGroup // also handshakes and delayed closes
+	acceptors  sync.WaitGroup // also handshakes, enrollments and delayed closes
 	stopAccept sync.Once
 	stopping   chan struct{} // closed by StopAccepting
 
