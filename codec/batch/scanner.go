@@ -153,6 +153,12 @@ func (s *Scanner) byte() byte {
 
 // number reads a zigzag varint of at most so many bits.
 func (s *Scanner) number(bits uint) int64 {
+	if s.at+3 <= len(s.chunk) {
+		if short, next := shortVarint(s.chunk, s.at); short < shortVarintEnd {
+			s.at = next
+			return int64(short>>1 ^ -(short & 1))
+		}
+	}
 	var u uint64
 	for shift := uint(0); shift < bits; shift += 7 {
 		c := uint64(s.byte())

@@ -42,11 +42,13 @@ type cleaner struct {
 	end       int64 // keys covers the records below this offset
 	txns      *transactions
 	scanner   keyScanner
-	kept      []uint64 // the result of selectRecords
+	kept      selection // the result of selectRecords
 	out       []byte
 	batchKeys []slot // scratch of mapBatch
 	yielder   yielder
 	lastRead  *segment.Segment
+	// nextOffset follows the last batch that this pass has read.
+	nextOffset int64
 	// keepsTombstones is set once a batch was too large to be cleaned.
 	keepsTombstones bool
 	stats           roundStats
@@ -63,6 +65,10 @@ func (r *cleaner) buildMap(ctx context.Context, dirty []*segment.Segment,
 	}
 	r.keys = newOffsetMap(slots, r.loadFactor)
 	r.keys.latest = from - 1
+	if len(dirty) > 0 {
+		dirtyEnd := dirty[len(dirty)-1].EndOffset.Load()
+		r.keys.superseded = newSupersededSet(from, dirtyEnd, r.mapBytes/supersededPart)
+	}
 	txns := newTransactions(r.reader)
 	for _, g := range dirty {
 		full := false
@@ -83,6 +89,7 @@ func (r *cleaner) buildMap(ctx context.Context, dirty []*segment.Segment,
 	r.stats.keys = r.keys.count
 	r.end = r.keys.latest + 1
 	r.txns = newTransactions(r.reader)
+	r.nextOffset = 0
 	if r.end <= from {
 		return 0, fmt.Errorf("%w: the map of %d keys took no record; raise log.cleaner.dedupe.buffer.size",
 			errTooLarge, r.keys.limit)
@@ -144,6 +151,12 @@ func (r *cleaner) nextBatch(ctx context.Context, sc *logfile.Scanner) (v batch.V
 	if err := v.Validate(); err != nil {
 		return nil, at, fmt.Errorf("the batch at offset %d: %w", v.BaseOffset(), err)
 	}
+	if v.BaseOffset() < r.nextOffset || v.LastOffset() >= r.lastRead.EndOffset.Load() {
+		// The CRC does not cover the base offset. If that is damaged, records of different keys
+		// can have the same offset, and only their keys tell which of them is superseded.
+		r.keys.superseded = supersededSet{}
+	}
+	r.nextOffset = v.LastOffset() + 1
 	if err := r.throttle.Wait(ctx, len(v)); err != nil {
 		return nil, at, err
 	}
@@ -286,10 +299,10 @@ func (r *cleaner) filter(v batch.View, lastOfGroup bool) (same bool, err error) 
 		r.out = append(r.out, v...)
 		return true, nil
 	}
-	kept, tombstones, err := r.selectRecords(v)
-	if err != nil {
+	if err := r.selectRecords(v); err != nil {
 		return r.keepUndecodable(v, err)
 	}
+	kept, tombstones := r.kept.count, r.kept.tombstones
 	if kept == 0 {
 		r.dropRecords(v, keepEmpty)
 		return false, nil

@@ -5,7 +5,8 @@
 // a round (round.go):
 //
 //  1. It takes a reference to each sealed segment below the last stable offset.
-//  2. It reads the dirty ones into a map from each key to its newest offset (offsetmap.go).
+//  2. It reads the dirty ones into a map from each key to its newest offset (offsetmap.go), and
+//     notes the offsets that this replaces (superseded.go).
 //  3. It rewrites each group of consecutive segments into one file, named *.cleaned. cleaner.go
 //     decides which batches stay, records.go which records, and transactions.go which markers.
 //  4. In an edit, it puts that segment in the place of its group (swap.go).

@@ -13,7 +13,13 @@ type offsetMap struct {
 	limit  int   // keys that it takes
 	count  int   // keys in it
 	latest int64 // every record up to this offset is in it; -1: none
+
+	superseded supersededSet // the offsets that put has replaced
+	loaded     int64         // see prefetch
 }
+
+// prefetchKeys are looked up together.
+const prefetchKeys = 32
 
 type slot struct {
 	high, low uint64
@@ -27,9 +33,27 @@ func newOffsetMap(slots int, loadFactor float64) *offsetMap {
 	return &offsetMap{slots: make([]slot, slots), limit: limit, latest: -1}
 }
 
+// home is the first slot that a key may have.
+func (m *offsetMap) home(high uint64) uint64 {
+	at, _ := bits.Mul64(high, uint64(len(m.slots)))
+	return at
+}
+
+// prefetch brings the slots of keys into the CPU's cache. Nearly every lookup in a large map misses
+// it. These loads do not depend on each other, so the CPU waits for all of them at once. Their
+// result is stored only to keep the compiler from removing them.
+func (m *offsetMap) prefetch(keys []slot) {
+	var loaded int64
+	for _, key := range keys {
+		s := &m.slots[m.home(key.high)]
+		loaded |= int64(s.high) | s.next // a slot can lie in two cache lines
+	}
+	m.loaded = loaded
+}
+
 // find returns the slot of a key, or the free one where it belongs. The limit keeps one slot free.
 func (m *offsetMap) find(high, low uint64) *slot {
-	at, _ := bits.Mul64(high, uint64(len(m.slots)))
+	at := m.home(high)
 	for {
 		s := &m.slots[at]
 		if s.next == 0 || s.high == high && s.low == low {
@@ -51,6 +75,8 @@ func (m *offsetMap) put(x slot) bool {
 		}
 		m.count++
 		s.high, s.low = x.high, x.low
+	} else if s.next < x.next {
+		m.superseded.add(s.next - 1)
 	}
 	s.next = max(s.next, x.next)
 	m.latest = max(m.latest, x.next-1)

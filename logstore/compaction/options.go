@@ -43,6 +43,8 @@ const (
 	leastRoundBytes = 8 << 20
 	// batchKeysPart is the size of the map divided by that of cleaner.batchKeys.
 	batchKeysPart = 16
+	// supersededPart is the same for offsetMap.superseded, which so has 6 offsets for each slot.
+	supersededPart = 32
 )
 
 // fitMemory sizes the map and the buffers so that all threads together stay within limitBytes. It
@@ -52,6 +54,7 @@ func (r *cleaner) fitMemory(o Options, limitBytes int64) (bytes int64) {
 	allowed := min(max(limitBytes/threads, leastRoundBytes), limitBytes)
 	r.bufferBytes = int(max(min(int64(o.IOBufferBytes)/threads/2, allowed/16), 4096))
 	buffers := min(2*int64(r.bufferBytes)+batchesBytes, allowed/2)
-	r.mapBytes = min(o.DedupeBufferBytes/threads, (allowed-buffers)/(batchKeysPart+1)*batchKeysPart)
-	return buffers + r.mapBytes + r.mapBytes/batchKeysPart
+	const parts = supersededPart + supersededPart/batchKeysPart + 1
+	r.mapBytes = min(o.DedupeBufferBytes/threads, (allowed-buffers)/parts*supersededPart)
+	return buffers + r.mapBytes + r.mapBytes/batchKeysPart + r.mapBytes/supersededPart
 }

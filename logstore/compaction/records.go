@@ -75,52 +75,99 @@ func (r *cleaner) mapBatch(v batch.View, from int64) (full bool, err error) {
 		return false, nil
 	}
 	for i := 0; i < len(r.batchKeys) && err == nil && !full; i++ {
+		if i%prefetchKeys == 0 {
+			r.keys.prefetch(r.batchKeys[i:min(i+prefetchKeys, len(r.batchKeys))])
+		}
 		r.yielder.worked(0)
 		full = !r.keys.put(r.batchKeys[i])
 	}
 	return full, err
 }
 
-// selectRecords notes in r.kept which records of the batch stay, one bit each.
-func (r *cleaner) selectRecords(v batch.View) (kept int32, tombstones bool, err error) {
+// selection is the records of a batch that stay.
+type selection struct {
+	words      []uint64 // one bit for each record
+	count      int32
+	tombstones bool
+
+	// These records stay unless the map has a newer offset for their keys.
+	pendingKeys []slot
+	pending     []candidate
+}
+
+// candidate is a record by its place in its batch.
+type candidate struct {
+	index     int
+	tombstone bool
+}
+
+func (s *selection) reset() {
+	*s = selection{words: s.words[:0], pendingKeys: s.pendingKeys[:0], pending: s.pending[:0]}
+}
+
+func (s *selection) add(c candidate) {
+	s.words[c.index/64] |= 1 << (c.index % 64)
+	s.count++
+	s.tombstones = s.tombstones || c.tombstone
+}
+
+func (s *selection) has(index int) bool { return s.words[index/64]>>(index%64)&1 != 0 }
+
+// lookUp decides on the pending records.
+func (s *selection) lookUp(keys *offsetMap) {
+	keys.prefetch(s.pendingKeys)
+	for i, key := range s.pendingKeys {
+		if key.next > keys.newest(key) {
+			s.add(s.pending[i])
+		}
+	}
+	s.pendingKeys, s.pending = s.pendingKeys[:0], s.pending[:0]
+}
+
+// selectRecords notes in r.kept which records of the batch stay. It matches Kafka's
+// Cleaner.shouldRetainRecord.
+func (r *cleaner) selectRecords(v batch.View) error {
+	kept, superseded := &r.kept, &r.keys.superseded
+	kept.reset()
+	if superseded.hasAll(v) {
+		r.stats.recordsRead += int64(v.RecordCount())
+		return nil
+	}
 	s := &r.scanner
 	s.open(v, r.bounds())
 	defer s.Close()
-	r.kept = r.kept[:0]
+	covered := superseded.covers(v)
+	if covered {
+		s.Keys = nil
+	}
+	horizon, hasHorizon := v.DeleteHorizonMs()
+	dropsTombstones := hasHorizon && r.nowMs >= horizon && !r.keepsTombstones
 	for index := 0; s.next(); index++ {
 		r.yielder.worked(s.SizeBytes)
 		r.stats.recordsRead++
 		if index%64 == 0 {
-			r.kept = append(r.kept, 0)
+			kept.words = append(kept.words, 0)
 		}
-		if v.IsControl() || r.keep(v, s) {
-			r.kept[index/64] |= 1 << (index % 64)
-			kept, tombstones = kept+1, tombstones || s.ValueBytes < 0
+		record := candidate{index: index, tombstone: s.ValueBytes < 0}
+		switch {
+		case v.IsControl() || s.Offset > r.keys.latest:
+			kept.add(record)
+		case s.KeyBytes < 0:
+			r.stats.recordsWithoutKey++
+		case record.tombstone && dropsTombstones:
+		case !covered:
+			kept.pendingKeys = append(kept.pendingKeys, s.slot())
+			kept.pending = append(kept.pending, record)
+			if len(kept.pending) == prefetchKeys {
+				kept.lookUp(r.keys)
+			}
+		case !superseded.has(s.Offset):
+			kept.add(record)
 		}
 	}
+	kept.lookUp(r.keys)
 	r.yielder.worked(yieldCheckBytes)
-	return kept, tombstones, s.Err()
-}
-
-// keep matches Kafka's Cleaner.shouldRetainRecord.
-func (r *cleaner) keep(v batch.View, x *keyScanner) bool {
-	if x.Offset > r.keys.latest {
-		return true
-	}
-	if x.KeyBytes < 0 {
-		r.stats.recordsWithoutKey++
-		return false
-	}
-	if x.Offset < r.keys.newest(x.slot()) {
-		return false
-	}
-	if x.ValueBytes >= 0 || r.keepsTombstones {
-		return true
-	}
-	if horizon, ok := v.DeleteHorizonMs(); ok && r.nowMs >= horizon {
-		return false
-	}
-	return true
+	return s.Err()
 }
 
 // rewrite appends the batch to out with the selected records. A negative horizonMs sets no delete horizon.
@@ -130,7 +177,7 @@ func (r *cleaner) rewrite(v batch.View, horizonMs int64) error {
 		MaxBytes: growthRatio*len(v) + growthBytes,
 		Keep: func(index int) bool {
 			r.yielder.worked(0)
-			return r.kept[index/64]>>(index%64)&1 != 0
+			return r.kept.has(index)
 		},
 	})
 	r.yielder.worked(yieldCheckBytes)

@@ -70,7 +70,11 @@ func TestRoundGivesWay(t *testing.T) {
 	for i := range batches {
 		b := batch.Builder{Compression: batch.LZ4, BaseOffset: int64(i * records)}
 		for k := range records {
-			b.Append(1000, fmt.Appendf(nil, "key-%d", k), []byte(strings.Repeat("v", 1000)))
+			key := fmt.Appendf(nil, "key-%d", k)
+			if k == 0 { // a batch that keeps no record would not be decoded again
+				key = fmt.Appendf(nil, "batch-%d", i)
+			}
+			b.Append(1000, key, []byte(strings.Repeat("v", 1000)))
 		}
 		var err error
 		if log, err = b.Build(log); err != nil {
@@ -109,8 +113,8 @@ func TestRoundGivesWay(t *testing.T) {
 		t.Errorf("%d and %d offers while no time passes", none, still)
 	}
 	got, ofMap, ofClean := clean(yieldInterval)
-	if got != want || recordsOfFirst(got) != records {
-		t.Errorf("%d bytes, %d records in the last batch; %d bytes without a clock, want %d records", len(got), recordsOfFirst(got), len(want), records)
+	if got != want || recordsOf(got) != records+batches-1 {
+		t.Errorf("%d bytes, %d records; %d bytes without a clock, want %d records", len(got), recordsOf(got), len(want), records+batches-1)
 	}
 	// Every yieldCheckBytes of records, at least.
 	if least := batches * records * 1000 / yieldCheckBytes; ofMap < least || ofClean < least {
@@ -118,5 +122,10 @@ func TestRoundGivesWay(t *testing.T) {
 	}
 }
 
-// recordsOfFirst is how many records the first batch of a log has.
-func recordsOfFirst(log string) int { return int(batch.View(log).RecordCount()) }
+// recordsOf is how many records the batches of a log have.
+func recordsOf(log string) (records int) {
+	for v, rest, err := batch.Next([]byte(log)); err == nil; v, rest, err = batch.Next(rest) {
+		records += int(v.RecordCount())
+	}
+	return records
+}
