@@ -13,6 +13,8 @@ var ErrOutputTooLarge = errors.New("batch: the encoded batch exceeds the limit")
 type Rewrite struct {
 	Encoding Encoding
 	Bounds   Bounds
+	// Choice, if not nil, may use a faster zstd encoder for up to writerChunkBytes of records.
+	Choice *ZstdChoice
 	// Keep selects records by their index in the batch; nil keeps all.
 	Keep func(index int) bool
 	// With SetHorizon, HorizonMs, which is not negative, becomes the delete horizon (KIP-534). It takes the place of the base
@@ -37,6 +39,7 @@ func (v View) Rewrite(dst []byte, o Rewrite) ([]byte, error) {
 	defer reserved.release()
 	w := openWriter(append(dst, v[:HeaderBytes]...), o.Encoding)
 	defer w.close()
+	w.choice = o.Choice
 	if o.MaxBytes > 0 {
 		w.limit = start + o.MaxBytes
 	}

@@ -13,7 +13,8 @@ const writerChunkBytes = 1 << 20
 // writer compresses records of any size and appends them to a slice.
 type writer struct {
 	encoding Encoding
-	plain    []byte // not compressed yet
+	choice   *ZstdChoice // may be nil
+	plain    []byte      // not compressed yet
 	out      sliceWriter
 	limit    int            // of len(out.b)
 	begun    bool           // some records are in out or in stream
@@ -71,7 +72,7 @@ func (w *writer) flush() (err error) {
 // finish returns the slice with all that was written.
 func (w *writer) finish() (out []byte, err error) {
 	if !w.begun {
-		w.out.b, err = compress(w.out.b, w.plain, w.encoding)
+		w.out.b, err = w.choice.compress(w.out.b, w.plain, w.encoding)
 	} else if err = w.flush(); err == nil && w.stream != nil {
 		err = w.stream.Close()
 	}

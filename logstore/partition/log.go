@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kaas/codec/batch"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/commit"
 	"kaas/logstore/layout"
@@ -103,6 +104,7 @@ type Log struct {
 	TopicID [16]byte
 
 	Progress Progress
+	zstd     batch.ZstdChoice // of Validator.Recode; needs no lock
 }
 
 // Progress says how far the background work on a log has come. Each field is written by

@@ -37,6 +37,8 @@ type batchRules struct {
 	FromClient bool
 	// Budget bounds decompression. It may be nil.
 	Budget *batch.Budget
+	// Zstd chooses the encoder of a recoded batch. It may be nil.
+	Zstd *batch.ZstdChoice
 }
 
 // Checked is one or more whole batches that may be appended, with what the append must know of them.
@@ -158,7 +160,7 @@ func recodeBatch(dst, records []byte, c *batchRules, nowMs int64) (Checked, erro
 	if err != nil {
 		return Checked{}, err
 	}
-	rewrite := batch.Rewrite{Encoding: c.Encoding, Bounds: c.bounds(), MaxBytes: int(c.MaxMessageBytes)}
+	rewrite := batch.Rewrite{Encoding: c.Encoding, Choice: c.Zstd, Bounds: c.bounds(), MaxBytes: int(c.MaxMessageBytes)}
 	out, err := batch.View(records).Rewrite(dst, rewrite)
 	if err != nil {
 		return Checked{}, unreadable(err)

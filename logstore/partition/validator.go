@@ -59,6 +59,7 @@ func (v Validator) Recode(dst, one []byte, budget *batch.Budget) (checked Checke
 	l := v.log
 	contain.Point("recode", l.Topic)
 	rules := v.rules(OriginClient, budget)
+	rules.Zstd = &l.zstd
 	checked, err = recodeBatch(dst, one, &rules, l.Env.NowMs())
 	if err != nil {
 		return checked, l.Wrap(err)
