@@ -2,6 +2,8 @@ package group
 
 import (
 	"fmt"
+	"reflect"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -100,5 +102,37 @@ func TestStreamsHeartbeatDoesNotGrowWithTheGroup(t *testing.T) {
 		if after, _ := s.log.Appends(); after != before || allocations > smallest {
 			t.Errorf("%+v: %d appends and %v allocations; the smallest group has %v allocations", size, after-before, allocations, smallest)
 		}
+	}
+}
+
+// In a rebalance nearly each heartbeat changes the list of endpoints and gets it. The test is not
+// parallel, because it counts allocations.
+func TestChangedEndpointDoesNotRebuildTheOthers(t *testing.T) {
+	allocations := func(members int) float64 {
+		s := newStableStreams(t, members, 2*members)
+		g, _ := lookup[*streamsGroup](s.steps.Machine, "g")
+		move := func(i int, port uint16) {
+			s.requests[i].UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: "h", Port: port}
+			s.beat(t, i, stableStreamsMs)
+		}
+		for i := range members {
+			move(i, 1)
+		}
+		sent := g.endpointList()
+		before, port := slices.Clone(sent), uint16(1)
+		count := testing.AllocsPerRun(20, func() {
+			port++
+			move(0, port)
+		})
+		if !reflect.DeepEqual(sent, before) {
+			t.Error("a list has changed after it was given to a response")
+		}
+		if got := g.endpointList(); len(got) != members || got[0].UserEndpoint.Port != port {
+			t.Errorf("%d entries, and the first is %+v", len(got), got[0])
+		}
+		return count
+	}
+	if small, large := allocations(20), allocations(200); large > 2*small {
+		t.Errorf("%v allocations with 20 members, and %v with 200", small, large)
 	}
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -20,9 +21,23 @@ type (
 type streamsEndpoints struct {
 	// epoch changes with the list. A member that sends another epoch gets the list.
 	epoch int32
-	// list is shared by responses. It is nil after one of its members has changed, and holds for the topics of hash.
+	// list is shared by responses, so it is never modified. It holds for the topics of hash, and is
+	// nil if all of it must be built.
 	list []endpointPartitions
 	hash int64
+	// ids has the member of each entry, sorted.
+	ids []string
+	// outdated has the members that have changed since list was built. In a rebalance nearly each
+	// heartbeat changes one and gets the list, so only their entries are built again.
+	outdated []string
+}
+
+// outdate notes that a member's entry must be added, built again or removed.
+func (e *streamsEndpoints) outdate(memberID string) {
+	e.outdated = append(e.outdated, memberID)
+	if len(e.outdated) >= len(e.list) {
+		*e = streamsEndpoints{epoch: e.epoch} // so a list that nobody asks for holds no memory
+	}
 }
 
 // restart takes the epoch from the clock after a load. Counting from 0 again could reach an epoch that
@@ -42,27 +57,41 @@ func (s *streamsGroup) addEndpoints(response *kmsg.StreamsGroupHeartbeatResponse
 // endpointList has an entry for each member with an endpoint.
 func (s *streamsGroup) endpointList() []endpointPartitions {
 	e := &s.endpoints
-	if e.list != nil && e.hash == s.topology.hash {
+	if e.list == nil || e.hash != s.topology.hash {
+		*e = streamsEndpoints{epoch: e.epoch, list: []endpointPartitions{}, hash: s.topology.hash}
+		e.outdated = slices.Sorted(maps.Keys(s.members))
+	}
+	if len(e.outdated) == 0 {
 		return e.list
 	}
-	var members []*streamsMember
-	for _, mem := range s.members {
-		if mem.metadata.Endpoint != nil {
-			members = append(members, mem)
+	list := slices.Clone(e.list)
+	for _, id := range e.outdated {
+		i, listed := slices.BinarySearch(e.ids, id)
+		mem := s.members[id]
+		switch wanted := mem != nil && mem.metadata.Endpoint != nil; {
+		case wanted && listed:
+			list[i] = s.endpointEntry(mem)
+		case wanted:
+			list = slices.Insert(list, i, s.endpointEntry(mem))
+			e.ids = slices.Insert(e.ids, i, id)
+		case listed:
+			list = slices.Delete(list, i, i+1)
+			e.ids = slices.Delete(e.ids, i, i+1)
 		}
 	}
-	slices.SortFunc(members, byStreamsMemberID)
-	e.list, e.hash = make([]endpointPartitions, len(members)), s.topology.hash
-	for i, mem := range members {
-		entry := &e.list[i]
-		entry.UserEndpoint = kmsg.Endpoint{Host: mem.metadata.Endpoint.Host, Port: mem.metadata.Endpoint.Port}
-		active, standby, warmup := taskLists(mem.Assigned)
-		entry.ActivePartitions = s.topology.partitionsReadBy(active)
-		for _, topic := range s.topology.partitionsReadBy(grouplog.TasksFromLists(append(standby, warmup...)).List(grouplog.Active)) {
-			entry.StandbyPartitions = append(entry.StandbyPartitions, standbyPartitions(topic))
-		}
+	e.list, e.outdated = list, nil
+	return list
+}
+
+func (s *streamsGroup) endpointEntry(mem *streamsMember) (entry endpointPartitions) {
+	entry.UserEndpoint = kmsg.Endpoint{Host: mem.metadata.Endpoint.Host, Port: mem.metadata.Endpoint.Port}
+	active, standby, warmup := taskLists(mem.Assigned)
+	entry.ActivePartitions = s.topology.partitionsReadBy(active)
+	replicas := grouplog.TasksFromLists(append(standby, warmup...)).List(grouplog.Active)
+	for _, topic := range s.topology.partitionsReadBy(replicas) {
+		entry.StandbyPartitions = append(entry.StandbyPartitions, standbyPartitions(topic))
 	}
-	return e.list
+	return entry
 }
 
 // partitionsReadBy lists the input partitions of tasks. An input may have fewer partitions than its

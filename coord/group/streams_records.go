@@ -104,7 +104,7 @@ func (s *streamsGroup) setMetadata(mem *streamsMember, v *grouplog.StreamsMember
 		s.static[*v.InstanceID] = mem.id
 	}
 	if !mem.metadata.SameEndpoint(v) {
-		s.endpoints.list = nil
+		s.endpoints.outdate(mem.id)
 	}
 	mem.metadata = *v
 }
@@ -122,7 +122,8 @@ func (s *streamsGroup) setCurrent(mem *streamsMember, v *grouplog.StreamsCurrent
 	for i, task := range slices.Concat(v.Assigned, v.Revoking) {
 		s.holders[task.TaskID] = append(s.holders[task.TaskID], taskHolder{mem, task.Role, i >= len(v.Assigned)})
 	}
-	if mem.StreamsCurrent = *v; mem.metadata.Endpoint != nil {
-		s.endpoints.list = nil
+	if mem.metadata.Endpoint != nil && !slices.Equal(mem.Assigned, v.Assigned) {
+		s.endpoints.outdate(mem.id)
 	}
+	mem.StreamsCurrent = *v
 }

@@ -97,6 +97,7 @@ func (s *streamsSimulation) run() {
 
 func (s *streamsSimulation) wantAllRunning(groupID string) {
 	g, _ := lookup[*streamsGroup](s.steps.Machine, groupID)
+	g.endpoints.list = nil // the clients got lists that were updated entry by entry
 	running := map[grouplog.Role]int{}
 	for _, c := range s.threads {
 		if c.group != groupID {
