@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"kaas/internal/testkit/testutil"
 )
@@ -200,6 +201,26 @@ func TestUniformHeterogeneous(t *testing.T) {
 		if err := w.check(Uniform(w.members, w.count)); err != nil {
 			t.Fatalf("run %d after a change: %v", run, err)
 		}
+	}
+}
+
+// One member has a whole topic, and others join with different subscriptions. If each move searched
+// the topic, this would take a minute and not some milliseconds.
+func TestUniformBalancesALargeTopic(t *testing.T) {
+	t.Parallel()
+	const members, partitions = 100, 300_000
+	w := &world{counts: map[TopicID]int32{id(0): partitions, id(1): 0}}
+	for i := range members {
+		w.members = append(w.members, Member{ID: fmt.Sprint(i), Topics: []TopicID{id(0), id(1)}[:1+i%2]})
+	}
+	w.members[0].Current = Partitions{id(0): numbers(partitions)}
+	began := time.Now()
+	plan := Uniform(w.members, w.count)
+	if took := time.Since(began); took > 15*time.Second {
+		t.Errorf("it took %v", took)
+	}
+	if least, most := w.spread(plan); least != partitions/members || most != least {
+		t.Errorf("the members have %d to %d partitions", least, most)
 	}
 }
 

@@ -2,6 +2,7 @@ package assignor
 
 import (
 	"cmp"
+	"container/heap"
 	"slices"
 )
 
@@ -167,16 +168,16 @@ func (u *uniform) placeUnowned() {
 	slices.SortStableFunc(order, func(a, b int) int {
 		return cmp.Compare(u.topics[a].subscribers, u.topics[b].subscribers)
 	})
-	var heap leastLoaded
+	var takers leastLoaded
 	for n, i := range order {
 		t := &u.topics[i]
 		// Topics with the same subscribers share the heap: its counts stay right.
 		if n == 0 || !slices.Equal(t.cohorts, u.topics[order[n-1]].cohorts) {
-			heap.reset(u.cohorts.appendMembers(heap.heap[:0], t.cohorts), u.count)
+			takers.reset(u.cohorts.appendMembers(takers.heap[:0], t.cohorts), u.count)
 		}
 		for p, owner := range t.owners {
 			if owner == noOwner {
-				t.owners[p] = heap.take()
+				t.owners[p] = takers.take()
 			}
 		}
 	}
@@ -186,39 +187,67 @@ func (u *uniform) placeUnowned() {
 // least until no move helps. Each move lowers the sum of the squares of the
 // counts, so it ends.
 func (u *uniform) balance() {
+	var takers leastLoaded
 	for moved := true; moved; {
 		moved = false
 		for i := range u.topics {
-			for u.moveOne(&u.topics[i]) {
-				moved = true
-			}
+			t := &u.topics[i]
+			takers.reset(u.cohorts.appendMembers(takers.heap[:0], t.cohorts), u.count)
+			moved = u.balanceTopic(t, &takers) || moved
 		}
 	}
 }
 
-// moveOne moves one partition of the topic when that makes the assignment more even.
-func (u *uniform) moveOne(t *topic) bool {
-	least := noOwner
-	for _, at := range t.cohorts {
-		for _, i := range u.cohorts[at] {
-			if least == noOwner || u.count[i] < u.count[least] || u.count[i] == u.count[least] && i < least {
-				least = i
-			}
+// balanceTopic moves partitions of one topic, each from the owner that has most to the subscriber
+// that has least, while they differ by two or more.
+//
+// The two ends only approach each other, so a member that has given never takes, and one that has
+// taken never gives. Neither heap therefore needs to hear of the other's changes.
+func (u *uniform) balanceTopic(t *topic, takers *leastLoaded) (moved bool) {
+	givers := u.giversOf(t, takers.leastCount()+2)
+	for len(givers) > 0 && givers[0].count >= takers.leastCount()+2 {
+		g := givers[0]
+		t.owners[g.partitions[0]] = takers.take()
+		u.count[g.member]--
+		g.count--
+		if g.partitions = g.partitions[1:]; len(g.partitions) == 0 {
+			heap.Pop(&givers)
+		} else {
+			heap.Fix(&givers, 0)
 		}
+		moved = true
 	}
-	most, partition := noOwner, 0
+	return moved
+}
+
+// giver is a member with its count and its partitions of one topic, rising.
+type giver struct {
+	member, count int
+	partitions    []int
+}
+
+func (g *giver) Compare(o *giver) int {
+	return cmp.Or(cmp.Compare(o.count, g.count), cmp.Compare(g.partitions[0], o.partitions[0]))
+}
+
+// giversOf returns a heap of the topic's owners that have at least so many partitions in all.
+func (u *uniform) giversOf(t *topic, leastCount int) queue[*giver] {
+	var givers queue[*giver]
+	byMember := map[int]*giver{}
 	for p, owner := range t.owners {
-		if most == noOwner || u.count[owner] > u.count[most] {
-			most, partition = owner, p
+		if u.count[owner] < leastCount {
+			continue
 		}
+		g := byMember[owner]
+		if g == nil {
+			g = &giver{member: owner, count: u.count[owner]}
+			byMember[owner] = g
+			givers = append(givers, g)
+		}
+		g.partitions = append(g.partitions, p)
 	}
-	if most == noOwner || u.count[most]-u.count[least] < 2 {
-		return false
-	}
-	t.owners[partition] = least
-	u.count[most]--
-	u.count[least]++
-	return true
+	heap.Init(&givers)
+	return givers
 }
 
 func (u *uniform) plan() []Partitions {
@@ -246,6 +275,8 @@ func (h *leastLoaded) reset(members, count []int) {
 		h.down(i)
 	}
 }
+
+func (h *leastLoaded) leastCount() int { return h.count[h.heap[0]] }
 
 // take returns the member with the least and counts one more for it.
 func (h *leastLoaded) take() int {
