@@ -1,16 +1,15 @@
 // Command goclients writes and reads partition 0 of a topic with Sarama or kafka-go, for the tests in
-// e2e. It is a module of its own, so that these clients are no dependencies of kaas. Sarama is pinned
-// at 1.38, which leaves the largest timestamp of its batches at -1.
+// e2e. It is a module of its own, so that these clients are no dependencies of kaas. The client sarama is
+// pinned at 1.38, which leaves the largest timestamp of its batches at -1.
 //
 //	goclients -client NAME -broker ADDRESS -topic NAME -codec NAME write   < "timestampMs key value" lines
 //	goclients -client NAME -broker ADDRESS -topic NAME -since MS -last OFFSET read
 //	goclients -client NAME -broker ADDRESS -topic NAME run ROLE GROUP
-//	goclients -client sarama -broker ADDRESS -topic NAME -records COUNT work
+//	goclients pattern BOOTSTRAP ACTION TOPIC GROUP RECORDS SECONDS
 //
 // read prints "offset timestampMs key value" lines, from the first record at or after -since to -last.
 // run does what e2e/conformance/RunningClient.java does, in the role produce or classic.
-// work handles all partitions side by side, and prints the seconds since its first record and the
-// seconds in all handlers.
+// pattern runs a clientJob of e2e/client_patterns_test.go with the current release of Sarama.
 package main
 
 import (
@@ -54,8 +53,10 @@ func run() error {
 	codec := flag.String("codec", "none", "none, gzip, snappy, lz4 or zstd")
 	sinceMs := flag.Int64("since", 0, "the time to read from, in milliseconds")
 	last := flag.Int64("last", 0, "the offset to read up to")
-	records := flag.Int("records", 0, "how many records to work on")
 	flag.Parse()
+	if flag.Arg(0) == "pattern" {
+		return runPattern(flag.Args()[1:])
+	}
 	c := map[string]client{"sarama": saramaClient{*broker, *topic}, "kafka-go": kafkaGoClient{*broker, *topic}}[*name]
 	if c == nil || *broker == "" {
 		return errors.New("-broker is needed, and -client sarama or -client kafka-go")
@@ -70,12 +71,10 @@ func run() error {
 			return c.keepProducing()
 		}
 		return c.keepConsuming(flag.Arg(2))
-	case "work":
-		return saramaClient{*broker, *topic}.work(ctx, *records)
 	case "read":
 		return read(ctx, c, time.UnixMilli(*sinceMs), *last)
 	}
-	return fmt.Errorf("the command is write, read, run or work, not %q", flag.Arg(0))
+	return fmt.Errorf("the command is write, read, run or pattern, not %q", flag.Arg(0))
 }
 
 func write(ctx context.Context, c client, codec string) error {

@@ -1,0 +1,205 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"text/tabwriter"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sys/unix"
+
+	"kaas/internal/testkit/harness"
+	"kaas/internal/testkit/testutil"
+)
+
+// A clientJob is one run of a client with its default settings. The program of each client takes
+// the arguments BOOTSTRAP ACTION TOPIC GROUP RECORDS SECONDS, and prints a clientResult. It stops
+// after so many records, or so many seconds after the first one. The actions are:
+//
+//	read    consume in a new group
+//	slow    the same with a handler of 2 ms, in a worker for each partition if the client has those
+//	commit  the same with a synchronous commit after each record
+//	copy    copy to TOPIC-copy exactly once, in transactions of 100 records
+//	write   produce records of 200 bytes with different keys
+type clientJob struct {
+	action, topic string
+	records       int
+	limit         time.Duration
+}
+
+type clientResult struct {
+	records float64
+	// In seconds: until the first record, from then on, and in all handlers of the action slow.
+	startup, elapsed, busy float64
+}
+
+func (r clientResult) rate() float64 { return r.records / r.elapsed }
+
+type patternClient func(t *testing.T, b *harness.Broker, job clientJob) clientResult
+
+// patternClients prepare a client. franz-go runs in the test's process.
+var patternClients = map[string]func(t *testing.T) patternClient{
+	"franz-go": func(*testing.T) patternClient { return runFranzJob },
+	"java": func(t *testing.T) patternClient {
+		return clientProgram(javaCommand(t, javaClassPath(t), "-Xmx512M", "ClientPatterns"))
+	},
+	"kafkajs": func(t *testing.T) patternClient {
+		return clientProgram(exec.Command("env", "NODE_PATH="+installedClients(t)+"/node_modules",
+			needProgram(t, "node", "micromamba install nodejs=26"),
+			fromRoot(t, "e2e/clients/kafkajs_patterns.js")))
+	},
+	"librdkafka": func(t *testing.T) patternClient {
+		return clientProgram(exec.Command(installedClients(t)+"/venv/bin/python",
+			fromRoot(t, "e2e/clients/confluent_patterns.py")))
+	},
+	"sarama": func(t *testing.T) patternClient {
+		return clientProgram(exec.Command(buildGoClients(t), "pattern"))
+	},
+}
+
+func clientProgram(command *exec.Cmd) patternClient {
+	return func(t *testing.T, b *harness.Broker, job clientJob) (r clientResult) {
+		output := run(t, nil, command.Path, slices.Concat(command.Args[1:], []string{b.Address,
+			job.action, job.topic, newGroupName(), fmt.Sprint(job.records), fmt.Sprint(job.limit.Seconds())})...)
+		_, err := fmt.Sscan(output, &r.records, &r.startup, &r.elapsed, &r.busy)
+		must(t, err)
+		return r
+	}
+}
+
+func newGroupName() string { return fmt.Sprint("group-", time.Now().UnixNano()) }
+
+// A clientPattern is an action on a topic of its own.
+type clientPattern struct {
+	name, action         string
+	partitions           int32
+	records, recordBytes int
+	// leastRatio is the part of Kafka's rate that kaas without syncs must reach. It is low where
+	// the clients' own timers and pauses decide much of a short run.
+	leastRatio float64
+}
+
+var (
+	slowHandler    = clientPattern{"slow-handler", "slow", 8, 48_000, 1000, 0.8}
+	clientPatterns = []clientPattern{
+		slowHandler,
+		{"commit-each", "commit", 8, 5_000, 200, 0.5},
+		{"exactly-once", "copy", 8, 30_000, 200, 0.5},
+		{"read-large", "read", 1, 1_000_000, 200, 0.5},
+		{"write-large", "write", 1, 300_000, 200, 0.5},
+		{"read-many", "read", 1000, 400_000, 200, 0.5},
+		{"write-many", "write", 1000, 200_000, 200, 0.5},
+	}
+)
+
+// prepare creates the topics, and writes what the action reads in batches of 16 KiB.
+func (p clientPattern) prepare(t *testing.T, b *harness.Broker) {
+	b.CreateTopic(t, p.name, p.partitions, nil)
+	if p.action == "copy" {
+		b.CreateTopic(t, p.name+"-copy", p.partitions, nil)
+	}
+	records := p.records
+	if p.action == "write" {
+		records = int(p.partitions) // so that each partition is ready
+	}
+	client := b.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(100_000),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10))
+	defer client.Close()
+	written, value := kgo.AbortingFirstErrPromise(client), make([]byte, p.recordBytes)
+	for i := range int32(records) {
+		record := &kgo.Record{Topic: p.name, Partition: i % p.partitions, Value: value}
+		client.Produce(t.Context(), record, written.Promise())
+	}
+	must(t, written.Err())
+}
+
+// These clients fetch again only when the workers have finished a response. The number of busy
+// workers hardly depends on the machine's load, which slows the handlers too. It is about 1 if a
+// response has only one partition.
+func TestBacklogKeepsAllWorkersBusy(t *testing.T) {
+	t.Parallel()
+	const records, leastWorkers = 12_000, 3
+	const kafkasSendBuffer = "socket.send.buffer.bytes=102400" // as in its sample server.properties
+	b := startBrokerWithoutDisk(t, kafkasSendBuffer, "offsets.topic.num.partitions=1")
+	awaitInternalTopics(t, b)
+	slowHandler.prepare(t, b)
+	for _, name := range []string{"franz-go", "kafkajs", "sarama"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			job := clientJob{slowHandler.action, slowHandler.name, records, time.Minute}
+			result := patternClients[name](t)(t, b, job)
+			workers := result.busy / result.elapsed
+			t.Logf("%.0f records a second, %.1f busy workers", result.rate(), workers)
+			if workers < leastWorkers {
+				t.Errorf("%.1f of %d workers are busy", workers, slowHandler.partitions)
+			}
+		})
+	}
+}
+
+// It compares rates, so it does not run in parallel with other tests.
+func TestClientPatternsAsKafka(t *testing.T) {
+	testutil.Nightly(t, "measures five clients in seven patterns on three brokers, for five minutes")
+	const limit = 1500 * time.Millisecond
+	kafka, synced := startReference(t), startBroker(t)
+	unsynced := startBroker(t, "log.flush.interval.messages=9223372036854775807")
+	brokers := []*harness.Broker{kafka, unsynced, synced}
+	for _, b := range brokers {
+		awaitInternalTopics(t, b)
+	}
+	clients := map[string]patternClient{}
+	for name, prepare := range patternClients {
+		clients[name] = prepare(t)
+	}
+
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 1, ' ', 0)
+	fmt.Fprintln(table, "| pattern\t| client\t| Kafka\t| kaas without syncs\t| kaas\t|")
+	for _, p := range clientPatterns {
+		t.Run(p.name, func(t *testing.T) {
+			job := clientJob{p.action, p.name, p.records, limit}
+			for _, b := range brokers {
+				p.prepare(t, b)
+				runFranzJob(t, b, job) // lets Kafka's JVM compile the path
+			}
+			for name, client := range testutil.Sorted(clients) {
+				t.Run(name, func(t *testing.T) {
+					row := fmt.Sprintf("| %s\t| %s\t|", p.name, name)
+					rates := map[*harness.Broker]float64{}
+					for _, b := range brokers {
+						before := cpuTime(t, b)
+						result := client(t, b, job)
+						cpu := cpuTime(t, b) - before
+						rates[b] = result.rate()
+						row += fmt.Sprintf(" %.0f/s, %.0f ms, %.2f µs\t|",
+							result.rate(), 1e3*result.startup, 1e6*cpu.Seconds()/result.records)
+					}
+					t.Log(row)
+					fmt.Fprintln(table, row)
+					ratio := rates[unsynced] / rates[kafka]
+					if p == slowHandler { // which waits for no sync
+						ratio = min(ratio, rates[synced]/rates[kafka])
+					}
+					if ratio < p.leastRatio {
+						t.Errorf("kaas reaches %.0f %% of Kafka's rate", 100*ratio)
+					}
+				})
+			}
+		})
+	}
+	must(t, table.Flush())
+	t.Logf("records a second, time to the first record, and the broker's CPU for a record:\n%s", &text)
+}
+
+// cpuTime reads the CPU clock of a broker's process, which is finer than the ticks in /proc.
+func cpuTime(t *testing.T, b *harness.Broker) time.Duration {
+	var used unix.Timespec
+	must(t, unix.ClockGettime(^int32(b.Pid())<<3|2, &used)) // the id that clock_getcpuclockid gives
+	return time.Duration(used.Nano())
+}
