@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"unsafe"
 
 	"kaas/internal/limits"
 )
@@ -24,14 +25,16 @@ type shape struct {
 	// memory of one value, if it is a struct. Lists of strings and numbers are mostly shared with
 	// the broker's state.
 	memory int
+	// stride is the distance between two values in a slice.
+	stride int
 	// fields of a struct that differ in size.
 	fields []shapeField
-	// errorCode is the index of a struct's field ErrorCode, or -1.
+	// errorCode is the offset of a struct's field ErrorCode, or -1.
 	errorCode int
 }
 
 type shapeField struct {
-	index     int
+	offset    uintptr
 	isMessage bool
 	*shape
 }
@@ -43,7 +46,7 @@ func shapeOf(t reflect.Type) *shape {
 	if known, ok := shapes.Load(t); ok {
 		return known.(*shape)
 	}
-	s := &shape{kind: t.Kind(), errorCode: -1}
+	s := &shape{kind: t.Kind(), stride: int(t.Size()), errorCode: -1}
 	switch t.Kind() {
 	case reflect.String:
 		s.fixed, s.variable = lengthBytes, true
@@ -61,11 +64,12 @@ func shapeOf(t reflect.Type) *shape {
 			field := shapeOf(t.Field(i).Type)
 			s.fixed += field.fixed
 			if field.kind == reflect.Int16 && t.Field(i).Name == "ErrorCode" {
-				s.errorCode, s.variable = i, true
+				s.errorCode, s.variable = int(t.Field(i).Offset), true
 			}
 			if field.variable {
 				s.variable = true
-				s.fields = append(s.fields, shapeField{i, t.Field(i).Name == "ErrorMessage", field})
+				isMessage := t.Field(i).Name == "ErrorMessage" && t.Field(i).Type == reflect.TypeFor[*string]()
+				s.fields = append(s.fields, shapeField{t.Field(i).Offset, isMessage, field})
 			}
 		}
 	default:
@@ -95,42 +99,76 @@ func (a *answerSize) measure(part any) {
 	v := reflect.ValueOf(part)
 	s := shapeOf(v.Type())
 	a.encoded += int64(s.fixed)
-	a.add(v, s)
-}
-
-// add counts what v takes beyond s.fixed.
-func (a *answerSize) add(v reflect.Value, s *shape) {
 	switch s.kind {
-	case reflect.String:
-		a.encoded += int64(v.Len())
-		a.longest = max(a.longest, v.Len())
 	case reflect.Pointer:
 		if !v.IsNil() {
-			a.add(v.Elem(), s.element)
+			a.add(v.UnsafePointer(), s.element)
 		}
 	case reflect.Slice:
-		n := v.Len()
-		a.encoded += int64(n * s.element.fixed)
-		a.memory += int64(n * s.element.memory)
-		for i := 0; s.element.variable && i < n && a.encoded <= limits.AnswerBytes; i++ {
-			a.add(v.Index(i), s.element)
+		a.addElements(v.UnsafePointer(), v.Len(), s.element)
+	default:
+		copied := reflect.New(v.Type()) // a value in an interface has no address
+		copied.Elem().Set(v)
+		a.add(copied.UnsafePointer(), s)
+	}
+}
+
+// add counts what the value at p takes beyond s.fixed. It follows the offsets in s, because a walk
+// with reflect.Value takes twice as long as encoding the response.
+func (a *answerSize) add(p unsafe.Pointer, s *shape) {
+	switch s.kind {
+	case reflect.String:
+		a.addString(*(*string)(p))
+	case reflect.Pointer:
+		if target := *(*unsafe.Pointer)(p); target != nil {
+			a.add(target, s.element)
 		}
+	case reflect.Slice:
+		list := *(*[]byte)(p) // all slices have the same header
+		a.addElements(unsafe.Pointer(unsafe.SliceData(list)), len(list), s.element)
 	case reflect.Struct:
-		if s.errorCode >= 0 {
-			if code := v.Field(s.errorCode).Int(); code != 0 {
-				a.countFor.CountError(int16(code))
-			}
+		a.addFields(p, s)
+	}
+}
+
+func (a *answerSize) addString(text string) {
+	a.encoded += int64(len(text))
+	a.longest = max(a.longest, len(text))
+}
+
+func (a *answerSize) addElements(first unsafe.Pointer, n int, element *shape) {
+	a.encoded += int64(n * element.fixed)
+	a.memory += int64(n * element.memory)
+	for i := 0; element.variable && i < n && a.encoded <= limits.AnswerBytes; i++ {
+		a.add(unsafe.Add(first, i*element.stride), element)
+	}
+}
+
+func (a *answerSize) addFields(p unsafe.Pointer, s *shape) {
+	if s.errorCode >= 0 {
+		if code := *(*int16)(unsafe.Add(p, s.errorCode)); code != 0 {
+			a.countFor.CountError(code)
 		}
-		for i := range s.fields {
-			field := v.Field(s.fields[i].index)
-			if s.fields[i].isMessage && a.editMessage != nil {
-				if message, ok := field.Addr().Interface().(**string); ok {
-					if edited := a.editMessage(*message); edited != *message {
-						*message = edited
-					}
-				}
+	}
+	for i := range s.fields {
+		field := &s.fields[i]
+		at := unsafe.Add(p, field.offset)
+		switch {
+		// Most fields are strings and lists of numbers, which are not worth a call.
+		case field.kind == reflect.String:
+			a.addString(*(*string)(at))
+		case field.kind == reflect.Slice && !field.element.variable:
+			n := len(*(*[]byte)(at))
+			a.encoded += int64(n * field.element.fixed)
+			a.memory += int64(n * field.element.memory)
+		case field.isMessage && a.editMessage != nil:
+			message := (**string)(at)
+			if edited := a.editMessage(*message); edited != *message {
+				*message = edited
 			}
-			a.add(field, s.fields[i].shape)
+			fallthrough
+		default:
+			a.add(at, field.shape)
 		}
 	}
 }
