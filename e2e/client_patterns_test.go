@@ -80,8 +80,8 @@ type clientPattern struct {
 	name, action         string
 	partitions           int32
 	records, recordBytes int
-	// leastRatio is the part of Kafka's rate that kaas without syncs must reach. It is low where
-	// the clients' own timers and pauses decide much of a short run.
+	// leastRatio is the part of Kafka's rate that kaas without syncs must reach. It is low for
+	// reading, because librdkafka pauses for up to a second whenever its queue is full.
 	leastRatio float64
 }
 
@@ -91,9 +91,9 @@ var (
 		slowHandler,
 		{"commit-each", "commit", 8, 5_000, 200, 0.5},
 		{"exactly-once", "copy", 8, 30_000, 200, 0.5},
-		{"read-large", "read", 1, 1_000_000, 200, 0.5},
+		{"read-large", "read", 1, 1_000_000, 200, 0.2},
 		{"write-large", "write", 1, 300_000, 200, 0.5},
-		{"read-many", "read", 1000, 400_000, 200, 0.5},
+		{"read-many", "read", 1000, 400_000, 200, 0.2},
 		{"write-many", "write", 1000, 200_000, 200, 0.5},
 	}
 )
