@@ -104,7 +104,7 @@ func (a *Admin) addACLs(
 		priority = urgent
 	}
 	stored, err := a.growUser(r, user, priority, func(resource *meta.KafkaUser) (bool, error) {
-		return addBindings(resource, of)
+		return addBindings(resource, a.Users.User(user), of)
 	})
 	problem := a.userFailure(user, err, kerr.InvalidRequest)
 	for _, i := range indexes {
@@ -142,8 +142,8 @@ func (a *Admin) excessOfBindings(bindings []auth.Binding, problems []*failure) *
 }
 
 // addBindings refuses a spec that is broken: what it would mean is unknown.
-func addBindings(resource *meta.KafkaUser, bindings []auth.Binding) (bool, error) {
-	changed, err := auth.AddBindings(resource, bindings)
+func addBindings(resource *meta.KafkaUser, earlier *auth.User, bindings []auth.Binding) (bool, error) {
+	changed, err := auth.AddBindings(resource, earlier, bindings)
 	if errors.Is(err, auth.ErrTooManyACLs) {
 		return false, fail(kerr.InvalidRequest, "KafkaUser %s: %s", resource.Metadata.Name, err)
 	}

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -76,7 +78,11 @@ func (a *Admin) deleteACLs(r *codec.Request, request *kmsg.DeleteACLsRequest) {
 		r.Respond(response)
 		return
 	}
-	removed := a.removeMatching(r, func(b *auth.Binding) bool { return matches[*b] != nil })
+	names := make(map[string]bool, len(matches)) // much faster to look up than a binding
+	for b := range matches {
+		names[b.Resource.Name] = true
+	}
+	removed := a.removeMatching(r, func(b *auth.Binding) bool { return names[b.Resource.Name] && matches[*b] != nil })
 	for j := range removed {
 		acl := matchingACL(&removed[j])
 		if removed[j].problem == nil {
@@ -95,16 +101,16 @@ func (a *Admin) deleteACLs(r *codec.Request, request *kmsg.DeleteACLsRequest) {
 // False: there is not enough.
 func (a *Admin) matchFilters(r *codec.Request, filters []*auth.Filter) (map[auth.Binding][]int32, bool) {
 	matches := map[auth.Binding][]int32{}
+	matchesAny := func(b *auth.Binding) bool {
+		return slices.ContainsFunc(filters, func(f *auth.Filter) bool { return f != nil && f.Matches(b) })
+	}
 	for _, account := range a.Users.Accounts() {
-		for _, b := range account.Bindings() {
+		for _, b := range account.Matching(matchesAny) {
 			var indexes []int32
 			for i, f := range filters {
 				if f != nil && f.Matches(&b) {
 					indexes = append(indexes, int32(i))
 				}
-			}
-			if indexes == nil {
-				continue
 			}
 			if !r.ReserveAnswerBytes(int64(len(indexes)) * int64(matchingACLBytes+len(b.Resource.Name)+len(b.Principal)+len(b.Host))) {
 				return nil, false
@@ -122,18 +128,13 @@ func (a *Admin) removeMatching(r *codec.Request, matches func(*auth.Binding) boo
 	var out []removal
 	var changed []*meta.KafkaUser
 	for _, account := range a.Users.Accounts() {
-		var matched []auth.Binding
-		for _, b := range account.Bindings() {
-			if matches(&b) {
-				matched = append(matched, b)
-			}
-		}
+		matched := account.Matching(matches)
 		if len(matched) == 0 {
 			continue
 		}
 		var removed []auth.Binding
 		stored, err := a.changeUser(r, account.Name, func(resource *meta.KafkaUser) (_ bool, err error) {
-			if removed, err = auth.RemoveBindings(resource, matches); err != nil {
+			if removed, err = auth.RemoveBindings(resource, account.User, matches); err != nil {
 				return false, fail(kerr.InvalidRequest, "KafkaUser %s is not in effect: %s", resource.Metadata.Name, err)
 			}
 			return len(removed) > 0, nil

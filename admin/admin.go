@@ -49,6 +49,8 @@ type Options struct {
 	Users *auth.Directory
 	// ResourcesDir is where resources are files, for messages; "": they are none.
 	ResourcesDir string
+	// Configs, if set, finds those of Resources by name. Otherwise a request lists them.
+	Configs meta.ConfigFinder
 	// RemoteStore says that Resources is a Kubernetes API server. Calls of it are then bounded by
 	// the request's timeout, and an outage is REQUEST_TIMED_OUT, which clients may retry.
 	RemoteStore bool

@@ -62,8 +62,8 @@ func parseQuotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (entity 
 	return entity, nil
 }
 
-// quotaWriter writes the KafkaQuota resources of one request. It lists them once, and again only
-// after a conflict.
+// quotaWriter writes the KafkaQuota resources of one request. Without Options.Configs it lists
+// them once, and again only after a conflict.
 type quotaWriter struct {
 	*Admin
 	request *codec.Request
@@ -100,14 +100,24 @@ func (w *quotaWriter) list(ctx context.Context) error {
 	return nil
 }
 
-func (w *quotaWriter) alterOnce(ctx context.Context, entity quota.Entity, changes map[string]*float64) (err error) {
-	if w.byName == nil {
-		if err := w.list(ctx); err != nil {
-			return err
-		}
+// find returns the resource that counts for an entity, or nil. It also sets count.
+func (w *quotaWriter) find(ctx context.Context, name string) (resource *meta.KafkaConfig, err error) {
+	if w.Configs != nil {
+		resource, w.count = w.Configs.ConfigFor(meta.KindQuota, name)
+		return resource, nil
 	}
+	if w.byName == nil {
+		err = w.list(ctx)
+	}
+	return meta.ConfigFor(w.byName[name], name), err
+}
+
+func (w *quotaWriter) alterOnce(ctx context.Context, entity quota.Entity, changes map[string]*float64) error {
 	name := entity.String()
-	resource := meta.ConfigFor(w.byName[name], name)
+	resource, err := w.find(ctx, name)
+	if err != nil {
+		return err
+	}
 	var have map[string]float64
 	if resource != nil {
 		config, err := resource.ConfigValues()

@@ -33,5 +33,5 @@ func (d *Directory) caughtUp(ctx context.Context) bool {
 
 // mayLackDenial reports whether a manifest that is not loaded could restrict the principal.
 func (s *set) mayLackDenial(principal string) bool {
-	return s.gap != meta.ACLGapNone && (s.gap == meta.ACLGapUnknown || s.accounts[principal] == nil)
+	return s.gap != meta.ACLGapNone && (s.gap == meta.ACLGapUnknown || s.accounts.Get(principal) == nil)
 }

@@ -25,7 +25,7 @@ func BenchmarkReloadOf100000ACLs(b *testing.B) {
 				bindings = append(bindings, Binding{acl.Resource, UserPrefix + name, acl.Host, op, acl.Permission})
 			}
 		}
-		if _, err := AddBindings(user, bindings); err != nil {
+		if _, err := AddBindings(user, nil, bindings); err != nil {
 			b.Fatal(err)
 		}
 		d.note(meta.Event{Type: meta.Added, Object: user})
@@ -113,7 +113,7 @@ func BenchmarkOneMoreACL(b *testing.B) {
 				for i := range n {
 					bindings = append(bindings, binding(from+i))
 				}
-				if _, err := AddBindings(user, bindings); err != nil {
+				if _, err := AddBindings(user, nil, bindings); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"iter"
 	"log/slog"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"kaas/auth/scram"
+	"kaas/internal/cowmap"
 	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/meta/watch"
@@ -53,10 +53,11 @@ func newAccount(user *User, resource string) *Account {
 
 // set is everything that is in force at one moment. Immutable once published.
 type set struct {
-	accounts map[string]*Account // by principal, "User:alice"
-	bindings int                 // of all accounts
-	denies   bool                // some account has a deny ACL
-	everyone *rules              // of the principal "User:*"
+	accounts cowmap.Map[string, Account] // by principal, "User:alice"
+	users    int                         // the number of accounts
+	bindings int                         // of all accounts
+	denying  int                         // accounts with a deny ACL
+	everyone *rules                      // of the principal "User:*"
 	// named holds a rule that allows everything for each resource pattern of any
 	// ACL; nil unless somebody needs to know what no ACL is about.
 	named *rules
@@ -76,6 +77,10 @@ type Directory struct {
 	// state belongs to the goroutine that calls StartDirectory until the first
 	// list is in, then to the directory's own.
 	state map[string]*entry // by resource name
+	// claims has the resources of each user name, and dirty the resources and user names that the next
+	// publication looks at. They belong to the same goroutine.
+	claims map[string][]string
+	dirty  dirtyNames
 	// leaving are the uids of resources that are gone and that the next publication tells
 	// of; it belongs to the same goroutine.
 	leaving []string
@@ -159,6 +164,7 @@ type entry struct {
 // EmptyDirectory knows nobody.
 func EmptyDirectory() *Directory {
 	d := &Directory{state: map[string]*entry{}, observed: map[string]observation{}, published: make(chan struct{})}
+	d.claims, d.dirty = map[string][]string{}, newDirtyNames()
 	d.current.Store(&set{})
 	return d
 }
@@ -178,7 +184,7 @@ func StartDirectory(ctx context.Context, o DirectoryOptions) (*Directory, error)
 	}
 	if o.Keys != nil {
 		o.Keys.Load(ctx)
-		d.stopKeys = watchKeys(o.Keys, d.loop.NewTask(func(context.Context) { d.publish() }).Trigger)
+		d.stopKeys = watchKeys(o.Keys, d.loop.NewTask(d.publishKeys).Trigger)
 	}
 	if err := d.loop.Start(ctx); err != nil {
 		d.Close()
@@ -216,7 +222,7 @@ func (d *Directory) sync(_ context.Context, objects []meta.Object) {
 	d.publish()
 }
 
-// apply publishes once for a batch of events, because a publication visits every user.
+// apply publishes once for a batch of events.
 func (d *Directory) apply(_ context.Context, events iter.Seq[meta.Event]) {
 	changed := false
 	for event := range events {
@@ -247,13 +253,13 @@ func (d *Directory) note(event meta.Event) (changed bool) {
 		old = nil
 	}
 	next := &entry{object: withoutSpec(object)}
-	d.state[name] = next
 	unedited := old != nil && sameSpec(old.object, object)
 	if unedited {
 		next.account = old.account
 	} else {
 		next.account = d.parse(object, old)
 	}
+	d.setEntry(name, next)
 	if d.awaitsKeys(object, next.account.User) {
 		next.unconfirmed = object
 	} else if old != nil && next.account.accepted != nil {
@@ -279,13 +285,17 @@ func (d *Directory) note(event meta.Event) (changed bool) {
 func (d *Directory) remove(resource string) {
 	if e := d.state[resource]; e != nil {
 		d.options.Logger.Info("a user is deleted because its KafkaUser is gone", "user", e.account.Name, "resource", resource)
-		delete(d.state, resource)
+		d.setEntry(resource, nil)
 	}
 }
 
 // parse is what of a spec is in force; old is the entry before, if there is one.
 func (d *Directory) parse(object *meta.KafkaUser, old *entry) *Account {
-	user, err := d.stored.Parse(object)
+	var earlier *User
+	if old != nil {
+		earlier = old.account.User
+	}
+	user, err := d.stored.Parse(object, earlier)
 	if err != nil {
 		d.options.Logger.Warn("a KafkaUser is refused; its last accepted spec and its new deny rules apply", "resource", object.Metadata.Name, "user", user.Name, "error", err)
 		if old != nil && old.account.Name == user.Name {
@@ -327,57 +337,6 @@ func sameSpec(a, b *meta.KafkaUser) bool {
 		a.Spec.UserName == b.Spec.UserName && slices.Equal(a.Spec.Unresolved, b.Spec.Unresolved)
 }
 
-// publish makes and stores the next set.
-func (d *Directory) publish() {
-	next := &set{accounts: make(map[string]*Account, len(d.state)), gap: d.gap}
-	winners := make(map[string]*meta.KafkaUser, len(d.state))
-	observed := make(map[string]observation, len(d.state))
-	for name, e := range d.state {
-		observed[name] = observe(&e.object.Metadata)
-		principal := UserPrefix + e.account.Name
-		if other := winners[principal]; other != nil && meta.CompareAge(other, e.object) <= 0 {
-			continue // the oldest has the name
-		}
-		account, withheld := e.inForce(d.options.Keys)
-		winners[principal], next.accounts[principal] = e.object, account
-		if withheld && !isMarked(e.object) { // marked keys may wait for a Secret that never comes
-			delete(observed, name) // a request that has set a password waits until that is decided
-		}
-	}
-	for _, account := range next.accounts {
-		next.bindings += account.bindings
-		next.denies = next.denies || account.refusal != nil
-	}
-	if everyone := next.accounts[EveryonePrincipal]; everyone != nil {
-		next.everyone = everyone.rules
-	}
-	if d.options.IndexResources {
-		var all []ACL
-		for _, account := range next.accounts {
-			for _, acl := range account.ACLs {
-				all = append(all, ACL{Resource: acl.Resource, Permission: PermissionAllow, Host: Wildcard, Operations: []Operation{OperationAll}})
-			}
-			for _, resource := range account.guarded {
-				all = append(all, ACL{Resource: resource, Permission: PermissionAllow, Host: Wildcard, Operations: []Operation{OperationAll}})
-			}
-		}
-		next.named = newRules(all)
-	}
-	d.current.Store(next)
-	d.closeRefused()
-	if d.options.Changed != nil {
-		d.options.Changed() // before who waits for this state goes on
-	}
-	d.mu.Lock()
-	d.observed = observed
-	d.gone = append(d.gone, d.leaving...)
-	d.gone = slices.Delete(d.gone, 0, max(0, len(d.gone)-goneUsersKept))
-	close(d.published)
-	d.published = make(chan struct{})
-	d.mu.Unlock()
-	d.leaving = nil
-}
-
 // Await returns when what the resource says is in force, or when the resource is
 // gone, or with the error of ctx.
 func (d *Directory) Await(ctx context.Context, resource *meta.KafkaUser) error {
@@ -399,7 +358,17 @@ func (d *Directory) Await(ctx context.Context, resource *meta.KafkaUser) error {
 }
 
 // Account returns a user by its name, or nil.
-func (d *Directory) Account(user string) *Account { return d.current.Load().accounts[UserPrefix+user] }
+func (d *Directory) Account(user string) *Account {
+	return d.current.Load().accounts.Get(UserPrefix + user)
+}
+
+// User returns a user by its name, or nil.
+func (d *Directory) User(name string) *User {
+	if account := d.Account(name); account != nil {
+		return account.User
+	}
+	return nil
+}
 
 // Credential implements scram.Directory.
 func (d *Directory) Credential(user string) *scram.Credential {
@@ -412,10 +381,10 @@ func (d *Directory) Credential(user string) *scram.Credential {
 // Counts is how many users are in force, and how many bindings their ACLs are.
 func (d *Directory) Counts() (users, bindings int) {
 	current := d.current.Load()
-	return len(current.accounts), current.bindings
+	return current.users, current.bindings
 }
 
 // Accounts lists all users by name.
 func (d *Directory) Accounts() []*Account {
-	return slices.SortedFunc(maps.Values(d.current.Load().accounts), func(a, b *Account) int { return strings.Compare(a.Name, b.Name) })
+	return slices.SortedFunc(d.current.Load().accounts.Values(), func(a, b *Account) int { return strings.Compare(a.Name, b.Name) })
 }

@@ -222,7 +222,7 @@ func TestAddAndRemoveBindings(t *testing.T) {
 	user := userFrom(t, "u", `{"authorization":{"acls":[{"resource":{"type":"topic","name":"t"},"operations":["Read","Write"]}]}}`)
 	topic := Resource{ResourceTopic, "t", PatternLiteral}
 	add := func(bindings ...Binding) bool {
-		changed, err := AddBindings(user, bindings)
+		changed, err := AddBindings(user, nil, bindings)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -248,18 +248,18 @@ func TestAddAndRemoveBindings(t *testing.T) {
 		`{"host":"*","operations":["Read"],"resource":{"name":"t","patternType":"literal","type":"topic"},"type":"deny"}]`; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	removed, err := RemoveBindings(user, func(b *Binding) bool { return b.Operation == OperationRead })
+	removed, err := RemoveBindings(user, nil, func(b *Binding) bool { return b.Operation == OperationRead })
 	if err != nil || len(removed) != 2 || removed[0] != read || removed[1] != denied {
 		t.Errorf("%+v, %v", removed, err)
 	}
 	if got, want := text(), `[{"operations":["Write","Describe"],"resource":{"name":"t","type":"topic"}}]`; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	if _, err := RemoveBindings(user, func(*Binding) bool { return true }); err != nil || text() != `[]` {
+	if _, err := RemoveBindings(user, nil, func(*Binding) bool { return true }); err != nil || text() != `[]` {
 		t.Error(text(), err)
 	}
 	user.Spec.Authorization = `{"acls":["no entry"]}`
-	if _, err := AddBindings(user, []Binding{read}); err == nil {
+	if _, err := AddBindings(user, nil, []Binding{read}); err == nil {
 		t.Error("a broken spec was written to")
 	}
 }
@@ -324,7 +324,7 @@ func TestReloadOfManyACLs(t *testing.T) {
 				bindings = append(bindings, Binding{acl.Resource, UserPrefix + name, acl.Host, op, acl.Permission})
 			}
 		}
-		if _, err := AddBindings(user, bindings); err != nil {
+		if _, err := AddBindings(user, nil, bindings); err != nil {
 			t.Fatal(err)
 		}
 		user.Metadata.Generation = 1
@@ -367,4 +367,24 @@ func FuzzParseUser(f *testing.F) {
 			t.Errorf("%s is refused and in force", spec)
 		}
 	})
+}
+
+// Not parallel: it counts the allocations of the whole process.
+func TestPublicationVisitsOnlyChangedUsers(t *testing.T) {
+	allocations := func(users int) float64 {
+		d := EmptyDirectory()
+		var user *meta.KafkaUser
+		for i := range users {
+			user = userFrom(t, fmt.Sprint("user-", i), `{}`)
+			d.note(meta.Event{Type: meta.Added, Object: user})
+		}
+		return testing.AllocsPerRun(20, func() {
+			user.Metadata.Generation++
+			d.note(meta.Event{Type: meta.Modified, Object: user.Clone()})
+			d.publish()
+		})
+	}
+	if few, many := allocations(10), allocations(1000); many > 2*few {
+		t.Errorf("an edit allocates %.0f times among 10 users, and %.0f times among 1,000", few, many)
+	}
 }

@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"encoding/json"
 	"errors"
 
 	"kaas/meta"
@@ -27,12 +26,12 @@ func DropACLs(resource *meta.KafkaUser, check func(Resource) error) error {
 		return nil
 	}
 	resource.Spec.Authorization = ""
-	entries := make([]json.RawMessage, len(kept))
+	entries := aclEntries{texts: make([]string, len(kept))}
 	for i, acl := range kept {
 		var err error
-		if entries[i], err = entryOf(nil, acl); err != nil {
+		if entries.texts[i], err = entryOf("", acl); err != nil {
 			return errors.Join(first, err)
 		}
 	}
-	return errors.Join(first, unreadable, setACLs(resource, entries))
+	return errors.Join(first, unreadable, entries.store(resource))
 }

@@ -19,7 +19,7 @@ func (a *StandardAuthorizer) Explain(principal, host string, op Operation, resou
 		owners = append(owners, EveryonePrincipal)
 	}
 	for _, owner := range owners {
-		account := a.directory.current.Load().accounts[owner]
+		account := a.directory.current.Load().accounts.Get(owner)
 		if account == nil {
 			continue
 		}

@@ -127,7 +127,7 @@ func TestMalformedDenialIsToleratedOnlyIfStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(startDirectory(t, store), "new")
-	if _, err := RemoveBindings(refused, func(*Binding) bool { return true }); !errors.Is(err, ErrMalformedSubnet) {
+	if _, err := RemoveBindings(refused, nil, func(*Binding) bool { return true }); !errors.Is(err, ErrMalformedSubnet) {
 		t.Errorf("a change of a spec that is not in force: %v", err)
 	}
 

@@ -108,7 +108,7 @@ func TestStrimziUserStaysConsistent(t *testing.T) {
       - resource: {type: cluster, name: my-cluster, patternType: literal}
         operation: Describe # kept`)
 	write := Binding{Resource{ResourceTopic, "a", PatternLiteral}, "User:alice", Wildcard, OperationWrite, PermissionAllow}
-	if _, err := AddBindings(resource, []Binding{write}); err != nil {
+	if _, err := AddBindings(resource, nil, []Binding{write}); err != nil {
 		t.Fatal(err)
 	}
 	stored, err := f.store.Update(t.Context(), resource)

@@ -94,11 +94,21 @@ func newRules(acls []ACL) *rules {
 	}
 	compiled := new(rules)
 	prefixes := map[Resource]*rule{}
+	// Each change of a user compiles all of its ACLs, so the literal ones are allocated at once.
+	var literals [len(compiled)]int
+	total := 0
+	for i := range acls {
+		if resource := &acls[i].Resource; resource.Pattern != PatternPrefixed {
+			literals[resource.Type]++
+			total++
+		}
+	}
+	unused := make([]rule, total)
 	for i := range acls {
 		acl := &acls[i]
 		t := compiled[acl.Resource.Type]
 		if t == nil {
-			t = &typeRules{literal: map[string]*rule{}}
+			t = &typeRules{literal: make(map[string]*rule, literals[acl.Resource.Type])}
 			compiled[acl.Resource.Type] = t
 		}
 		var r *rule
@@ -112,7 +122,7 @@ func newRules(acls []ACL) *rules {
 			r = &t.every
 		default:
 			if r = t.literal[acl.Resource.Name]; r == nil {
-				r = new(rule)
+				r, unused = &unused[0], unused[1:]
 				t.literal[acl.Resource.Name] = r
 			}
 		}

@@ -38,7 +38,7 @@ func (a *StandardAuthorizer) Authorize(principal, host string, op Operation, res
 	current := a.directory.current.Load()
 	client := clientHost{text: host}
 	var found masks
-	if account := current.accounts[principal]; account != nil {
+	if account := current.accounts.Get(principal); account != nil {
 		account.rules.collect(&client, resource, name, &found)
 	}
 	current.everyone.collect(&client, resource, name, &found)
@@ -68,7 +68,7 @@ func (a *StandardAuthorizer) AuthorizeByResourceType(principal, host string, op 
 	current := a.directory.current.Load()
 	client := clientHost{text: host}
 	covers := func(permission Permission, visit func(Resource) (done bool)) bool {
-		for _, account := range []*Account{current.accounts[principal], current.accounts[EveryonePrincipal]} {
+		for _, account := range []*Account{current.accounts.Get(principal), current.accounts.Get(EveryonePrincipal)} {
 			if account == nil {
 				continue
 			}

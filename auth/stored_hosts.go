@@ -59,9 +59,9 @@ func NewStoredHosts(objects []meta.Object) *StoredHosts {
 	return s
 }
 
-// Parse is ParseUser, but refuses a new denial of a malformed subnet and widens it to every host.
-func (s *StoredHosts) Parse(resource *meta.KafkaUser) (*User, error) {
-	user, refusal := ParseUser(resource)
+// Parse is ParseEdited, but refuses a new denial of a malformed subnet and widens it to every host.
+func (s *StoredHosts) Parse(resource *meta.KafkaUser, earlier *User) (*User, error) {
+	user, refusal := ParseEdited(resource, earlier)
 	accepted := refusal == nil
 	for i := range user.ACLs {
 		acl := &user.ACLs[i]
@@ -69,7 +69,10 @@ func (s *StoredHosts) Parse(resource *meta.KafkaUser) (*User, error) {
 		if err == nil || s.tolerated[storedHost{resource.Metadata.Name, acl.Host}] {
 			continue
 		}
-		acl.Host = Wildcard
+		if user.parsed != nil { // it shares the entries with other versions
+			user.ACLs, user.parsed = slices.Clone(user.ACLs), nil
+		}
+		user.ACLs[i].Host = Wildcard
 		if refusal == nil {
 			refusal = inACL(i, err)
 		}

@@ -30,7 +30,7 @@ func (d *Directory) Refusal(principal string) error {
 		return nil
 	}
 	accounts := d.current.Load().accounts
-	for _, account := range []*Account{accounts[principal], accounts[EveryonePrincipal]} {
+	for _, account := range []*Account{accounts.Get(principal), accounts.Get(EveryonePrincipal)} {
 		if account != nil && account.refusal != nil {
 			return account.refusal
 		}
@@ -74,7 +74,7 @@ func (d *Directory) Leave(c closer) {
 
 // closeRefused follows a publication.
 func (d *Directory) closeRefused() {
-	if !d.options.NoAuthorizer || !d.current.Load().denies {
+	if !d.options.NoAuthorizer || d.current.Load().denying == 0 {
 		return
 	}
 	d.connections.mu.Lock()

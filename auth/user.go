@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"kaas/auth/scram"
-	"kaas/internal/limits"
 	"kaas/meta"
 )
 
@@ -41,6 +40,8 @@ type User struct {
 	guarded []Resource
 	// accepted is the user without the ACLs of a refused edit; nil: there is no such edit.
 	accepted *User
+	// parsed is nil for a user with few ACLs.
+	parsed *parsedACLs
 }
 
 type authenticationSpec struct {
@@ -98,11 +99,15 @@ type scramSpec struct {
 // ParseUser reads a resource's spec. With an error the user that is returned all the same
 // holds what may be in force without harm: its denials (see salvageACL), and
 // nothing that lets anybody in. It takes any host: see CheckHosts and StoredHosts.
-func ParseUser(resource *meta.KafkaUser) (*User, error) {
+func ParseUser(resource *meta.KafkaUser) (*User, error) { return ParseEdited(resource, nil) }
+
+// ParseEdited is ParseUser, but does not parse the ACLs again that earlier has too. earlier may be nil
+// or any user: it changes only the time that this takes.
+func ParseEdited(resource *meta.KafkaUser, earlier *User) (*User, error) {
 	user := &User{Name: resource.KafkaName(), OwnSHA256: HasOwnSHA256(resource)}
 	problems := []error{
 		unresolvedError(resource), user.readAuthentication(resource.Spec.Authentication),
-		user.readAuthorization(resource.Spec.Authorization, meta.IsStrimziAPIVersion(resource.APIVersion)), user.readQuotas(resource.Spec.Quotas),
+		user.readACLs(resource, earlier), user.readQuotas(resource.Spec.Quotas),
 	}
 	if err := errors.Join(problems...); err != nil {
 		return user.restrictions(), err
@@ -228,22 +233,6 @@ func (u *User) readAuthorization(part meta.Raw, strimzi bool) error {
 }
 
 var errNoList = errors.New("spec.authorization.acls is not a list")
-
-// authorizationOf takes spec.authorization apart, as text.
-func authorizationOf(part meta.Raw) (fields map[string]json.RawMessage, entries []json.RawMessage, err error) {
-	if part == "" {
-		return nil, nil, nil
-	}
-	if err := json.Unmarshal([]byte(part), &fields); err != nil {
-		return nil, nil, fmt.Errorf("spec.authorization: %w", meta.ExplainType([]byte(part), err))
-	}
-	if acls := fields["acls"]; acls != nil {
-		if err := json.Unmarshal(acls, &entries); err != nil {
-			return nil, nil, errNoList
-		}
-	}
-	return fields, entries, nil
-}
 
 // aclText holds the texts of an entry, with defaults.
 type aclText struct{ permission, host, resourceType, name, pattern string }
@@ -419,188 +408,18 @@ func ScramKeysFit(keys map[string]any, password string) bool {
 	return credential.Validate() == nil && credential.Matches(password)
 }
 
-// aclsOf returns spec.authorization.acls as it is kept, and each entry parsed.
-func aclsOf(resource *meta.KafkaUser) (entries []json.RawMessage, parsed []ACL, err error) {
-	if err := unresolvedError(resource); err != nil {
-		return nil, nil, err
-	}
-	if _, entries, err = authorizationOf(resource.Spec.Authorization); err != nil {
-		return nil, nil, err
-	}
-	parsed = make([]ACL, len(entries))
-	for i := range entries {
-		var entry any
-		if err = json.Unmarshal(entries[i], &entry); err == nil {
-			parsed[i], err = parseACL(entry, meta.IsStrimziAPIVersion(resource.APIVersion))
-		}
-		if err == nil && wasRefused(resource) { // a change would not take effect
-			err = parsed[i].malformedDenial()
-		}
-		if err != nil {
-			return nil, nil, inACL(i, err)
-		}
-	}
-	return entries, parsed, nil
-}
-
-// ErrTooManyACLs: a resource holds only so many entries.
-var ErrTooManyACLs = errors.New("too many ACLs")
-
-// AddBindings puts bindings into spec.authorization.acls and reports whether that
-// changed anything. An entry about the same resource, permission and host takes the
-// operation in, as its first match; what is there stays as it is written.
-func AddBindings(resource *meta.KafkaUser, bindings []Binding) (changed bool, err error) {
-	entries, parsed, err := aclsOf(resource)
-	if err != nil {
-		return false, err
-	}
-	type place struct {
-		resource   Resource
-		permission Permission
-		host       string
-	}
-	at := make(map[place][]int, len(parsed))
-	for i := range parsed {
-		key := place{parsed[i].Resource, parsed[i].Permission, parsed[i].Host}
-		at[key] = append(at[key], i)
-	}
-	touched := map[int]bool{}
-	for i := range bindings {
-		b := &bindings[i]
-		key := place{b.Resource, b.Permission, b.Host}
-		if holds(parsed, at[key], b.Operation) {
-			continue
-		}
-		if len(at[key]) == 0 {
-			at[key] = []int{len(parsed)}
-			parsed = append(parsed, ACL{Resource: b.Resource, Permission: b.Permission, Host: b.Host})
-			entries = append(entries, nil)
-		}
-		first := at[key][0]
-		parsed[first].Operations = append(parsed[first].Operations, b.Operation)
-		touched[first] = true
-	}
-	if len(touched) == 0 {
-		return false, nil
-	}
-	if len(entries) > limits.ACLsPerUser {
-		return false, fmt.Errorf("%w: they would be %d entries, at most %d: use prefixed patterns or the wildcard", ErrTooManyACLs, len(entries), limits.ACLsPerUser)
-	}
-	for i := range touched {
-		if entries[i], err = entryOf(entries[i], &parsed[i]); err != nil {
-			return false, err
-		}
-	}
-	return true, setACLs(resource, entries)
-}
-
-func holds(acls []ACL, at []int, op Operation) bool {
-	for _, i := range at {
-		if slices.Contains(acls[i].Operations, op) {
-			return true
-		}
-	}
-	return false
-}
-
-// RemoveBindings takes out what a filter matches and returns it. Entries that only
-// partly match keep the rest of their operations.
-func RemoveBindings(resource *meta.KafkaUser, matches func(*Binding) bool) (removed []Binding, err error) {
-	entries, parsed, err := aclsOf(resource)
-	if err != nil {
-		return nil, err
-	}
-	principal := UserPrefix + resource.KafkaName()
-	kept := entries[:0:0]
-	for i := range parsed {
-		acl := &parsed[i]
-		left := acl.Operations[:0:0]
-		for _, op := range acl.Operations {
-			b := Binding{acl.Resource, principal, acl.Host, op, acl.Permission}
-			if matches(&b) {
-				removed = append(removed, b)
-			} else {
-				left = append(left, op)
-			}
-		}
-		switch {
-		case len(left) == len(acl.Operations):
-			kept = append(kept, entries[i])
-		case len(left) > 0:
-			acl.Operations = left
-			entry, err := entryOf(entries[i], acl)
-			if err != nil {
-				return nil, err
-			}
-			kept = append(kept, entry)
-		}
-	}
-	if len(removed) == 0 {
-		return nil, nil
-	}
-	return removed, setACLs(resource, kept)
-}
-
-func setACLs(resource *meta.KafkaUser, entries []json.RawMessage) error {
-	fields, _, err := authorizationOf(resource.Spec.Authorization)
-	if err != nil {
-		return err
-	}
-	if fields == nil {
-		fields = map[string]json.RawMessage{"type": json.RawMessage(`"simple"`)}
-	}
-	if entries == nil {
-		entries = []json.RawMessage{}
-	}
-	if fields["acls"], err = json.Marshal(entries); err != nil {
-		return err
-	}
-	resource.Spec.Authorization, err = meta.RawOf(fields)
-	return err
-}
-
-// entryOf writes an entry; of one that exists only the operations change.
-func entryOf(existing json.RawMessage, acl *ACL) (json.RawMessage, error) {
-	operations := make([]string, len(acl.Operations))
-	for i, op := range acl.Operations {
-		operations[i] = operationSpecs[op]
-	}
-	if existing != nil {
-		var entry map[string]json.RawMessage
-		err := json.Unmarshal(existing, &entry)
-		if err == nil {
-			delete(entry, "operation") // an entry may not have both forms
-			entry["operations"], err = json.Marshal(operations)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(entry)
-	}
-	pattern := "literal"
-	if acl.Resource.Pattern == PatternPrefixed {
-		pattern = "prefix"
-	}
-	entry := map[string]any{
-		"resource":   map[string]any{"type": resourceSpecs[acl.Resource.Type], "name": acl.Resource.Name, "patternType": pattern},
-		"operations": operations,
-		"host":       acl.Host,
-	}
-	if acl.Permission == PermissionDeny {
-		entry["type"] = "deny"
-	}
-	return json.Marshal(entry)
-}
-
 // Bindings lists a user's ACLs one operation at a time, each once.
-func (u *User) Bindings() []Binding {
-	var out []Binding
+func (u *User) Bindings() []Binding { return u.Matching(func(*Binding) bool { return true }) }
+
+// Matching is Bindings for those that match. matches must not keep its argument.
+func (u *User) Matching(matches func(*Binding) bool) (out []Binding) {
 	seen := map[Binding]bool{}
+	b := Binding{Principal: UserPrefix + u.Name}
 	for i := range u.ACLs {
 		acl := &u.ACLs[i]
-		for _, op := range acl.Operations {
-			b := Binding{acl.Resource, UserPrefix + u.Name, acl.Host, op, acl.Permission}
-			if !seen[b] {
+		b.Resource, b.Host, b.Permission = acl.Resource, acl.Host, acl.Permission
+		for _, b.Operation = range acl.Operations {
+			if matches(&b) && !seen[b] {
 				seen[b] = true
 				out = append(out, b)
 			}

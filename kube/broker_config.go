@@ -51,9 +51,10 @@ func StartBrokerConfig(ctx context.Context, o BrokerConfigOptions) (*BrokerConfi
 func (r *BrokerConfigReconciler) reconcile(ctx context.Context) (again bool) {
 	r.again = false
 	all := make([]meta.Object, 0, len(r.objects))
-	for _, c := range r.sorted() {
-		all = append(all, c)
+	for _, name := range slices.Sorted(maps.Keys(r.objects)) {
+		all = append(all, r.objects[name])
 	}
+	r.forgetAccepted()
 	var layers [2]map[string]string
 	statuses := make(map[string]meta.ConfigStatus)
 	for i, id := range r.brokerIDs() {

@@ -27,48 +27,96 @@ type ConfigReconciler struct {
 	*follower
 	configResources[*meta.KafkaConfig]
 
-	applied meta.NamedConfigs
-	started bool
+	byName map[string][]string // Kafka name → resource names that claim it
+	// dirty are the Kafka names whose resources have changed, or whose status could not be written.
+	dirty map[string]bool
+	// relisted is set from a complete list to the next reconcile.
+	relisted bool
+	inForce  meta.NamedConfigs
+	started  bool
 }
 
 // StartConfigs returns when what is in force has been applied once.
 func StartConfigs(ctx context.Context, o ConfigOptions) (*ConfigReconciler, error) {
 	r := &ConfigReconciler{options: o, configResources: newConfigResources[*meta.KafkaConfig](o.Store, o.Logger)}
+	r.byName, r.dirty, r.inForce = map[string][]string{}, map[string]bool{}, meta.NamedConfigs{}
 	var err error
 	r.follower, err = startFollower(ctx, o.Store, o.Logger, o.Kind, r)
 	return r, err
 }
 
-// reconcile decides what is in force, applies it and then says so in status: who
-// reads the status finds it done.
-func (r *ConfigReconciler) reconcile(ctx context.Context) (again bool) {
-	r.again = false
-	byName := make(map[string][]meta.Object)
-	for _, c := range r.sorted() {
-		byName[c.KafkaName()] = append(byName[c.KafkaName()], c)
+func (r *ConfigReconciler) forget() {
+	for name := range r.byName {
+		r.dirty[name] = true
 	}
-	inForce := make(meta.NamedConfigs, len(byName))
-	statuses := make(map[string]meta.ConfigStatus, len(r.objects))
-	for name, objects := range byName {
-		holder := meta.ConfigFor(objects, name)
-		for _, object := range objects {
-			c := object.(*meta.KafkaConfig)
-			if c != holder {
-				statuses[c.Metadata.Name] = r.conflict(c, "ConfigConflict",
-					fmt.Sprintf("the older %s %s applies to the same name; merge the two", c.Kind, holder.Metadata.Name))
-				continue
-			}
-			status := r.desired(c, func(values map[string]string) error { return r.options.Check(name, values) })
-			statuses[c.Metadata.Name] = status
-			if len(status.Config) > 0 {
-				inForce[name] = status.Config
-			}
+	clear(r.byName)
+	r.configResources.forget()
+	r.relisted = true
+}
+
+func (r *ConfigReconciler) note(event meta.Event) {
+	c, ok := event.Object.(*meta.KafkaConfig)
+	if !ok {
+		return
+	}
+	resource := c.Metadata.Name
+	if old := r.objects[resource]; old != nil {
+		dropFrom(r.byName, old.KafkaName(), resource)
+		r.dirty[old.KafkaName()] = true
+		if event.Type == meta.Deleted || old.Metadata.UID != c.Metadata.UID {
+			delete(r.accepted, old.Metadata.UID)
 		}
 	}
-	if !r.started || !maps.EqualFunc(inForce, r.applied, maps.Equal[map[string]string, map[string]string]) {
-		r.options.Apply(inForce)
-		r.applied, r.started = inForce, true
+	if event.Type != meta.Deleted {
+		r.byName[c.KafkaName()] = append(r.byName[c.KafkaName()], resource)
+		r.dirty[c.KafkaName()] = true
 	}
-	r.write(ctx, statuses)
+	r.configResources.note(event)
+}
+
+// reconcile decides what is in force for the dirty names, applies it and then says so in status: who
+// reads the status finds it done.
+func (r *ConfigReconciler) reconcile(ctx context.Context) (again bool) {
+	if r.relisted {
+		r.forgetAccepted()
+	}
+	r.again, r.relisted = false, false
+	changed := !r.started
+	statuses := make(map[string]meta.ConfigStatus, len(r.dirty))
+	for name := range r.dirty {
+		config := r.decide(name, statuses)
+		changed = changed || !maps.Equal(config, r.inForce[name])
+		if r.inForce[name] = config; len(config) == 0 {
+			delete(r.inForce, name)
+		}
+	}
+	if changed {
+		r.options.Apply(maps.Clone(r.inForce))
+		r.started = true
+	}
+	if r.write(ctx, statuses); !r.again {
+		r.dirty = map[string]bool{}
+	}
 	return r.again
+}
+
+// decide adds the statuses of the resources that claim a name, and returns its config.
+func (r *ConfigReconciler) decide(name string, statuses map[string]meta.ConfigStatus) map[string]string {
+	var objects []meta.Object
+	for _, resource := range r.byName[name] {
+		objects = append(objects, r.objects[resource])
+	}
+	holder := meta.ConfigFor(objects, name)
+	if holder == nil {
+		return nil
+	}
+	for _, resource := range r.byName[name] {
+		if c := r.objects[resource]; c != holder {
+			statuses[resource] = r.conflict(c, "ConfigConflict",
+				fmt.Sprintf("the older %s %s applies to the same name; merge the two", c.Kind, holder.Metadata.Name))
+		}
+	}
+	status := r.desired(holder, func(values map[string]string) error { return r.options.Check(name, values) })
+	statuses[holder.Metadata.Name] = status
+	return status.Config
 }

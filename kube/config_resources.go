@@ -50,16 +50,13 @@ func (r *configResources[T]) note(event meta.Event) {
 	}
 }
 
-// sorted are the resources in the order of their names.
-func (r *configResources[T]) sorted() []T {
-	all := make([]T, 0, len(r.objects))
+// forgetAccepted drops the last configs of resources that are gone.
+func (r *configResources[T]) forgetAccepted() {
 	uids := make(map[string]bool, len(r.objects))
-	for _, name := range slices.Sorted(maps.Keys(r.objects)) {
-		all = append(all, r.objects[name])
-		uids[r.objects[name].Meta().UID] = true
+	for _, c := range r.objects {
+		uids[c.Meta().UID] = true
 	}
 	maps.DeleteFunc(r.accepted, func(uid string, _ map[string]string) bool { return !uids[uid] })
-	return all
 }
 
 // desired is the status of a resource that is in force. Its config is taken whole or not

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/meta"
 )
@@ -102,4 +104,34 @@ func TestNamedConfigWholeLife(t *testing.T) {
 	look(s, time.Minute)
 	reason("empty", "Reconciled")
 	expect("map[A/b:map[c.d:1]]")
+}
+
+func TestOneMoreConfigIsCheckedAlone(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, testutil.MemoryDir(t))
+	create := func(name string) {
+		config := meta.NewKafkaConfig(meta.KindQuota, name)
+		config.Spec.Config = map[string]any{"a": "1"}
+		_, err := s.Create(t.Context(), config)
+		testutil.Must(t, err)
+	}
+	const count = 50
+	var checks, inForce atomic.Int64
+	r, err := kube.StartConfigs(t.Context(), kube.ConfigOptions{
+		Kind: meta.KindQuota, Store: s, Logger: testLogger(t),
+		Check: func(string, map[string]string) error { checks.Add(1); return nil },
+		Apply: func(configs meta.NamedConfigs) { inForce.Store(int64(len(configs))) },
+	})
+	testutil.Must(t, err)
+	defer r.Close()
+	for i := range count {
+		create(fmt.Sprint("clients/c", i))
+	}
+	eventually(t, "all are in force", func() bool { return inForce.Load() == count })
+	if checks.Load() > 2*count { // its creation, and its status
+		t.Errorf("%d checks for %d resources", checks.Load(), count)
+	}
+	if config, ofKind := s.ConfigFor(meta.KindQuota, "clients/c7"); config == nil || ofKind != count {
+		t.Errorf("the store finds %v among %d", config, ofKind)
+	}
 }

@@ -11,8 +11,8 @@ import (
 	"kaas/meta/watch"
 )
 
-// follower reconciles all resources of one kind together whenever one of them changes. It suits
-// kinds that have few resources. All state belongs to the loop's goroutine.
+// follower calls the reconciler of one kind whenever one of its resources changes.
+// All state belongs to the loop's goroutine.
 type follower struct {
 	loop  *watch.Loop
 	retry *watch.Task

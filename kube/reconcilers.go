@@ -54,6 +54,8 @@ type Reconcilers struct {
 	Passwords UserPasswords
 	// Keys, if set, gets them otherwise.
 	Keys *SecretKeys
+	// UserInForce, if set, returns a user that was parsed already, or nil. It only saves time.
+	UserInForce func(name string) *auth.User
 	// Started is given the function that stops each reconciler. The owner calls them, also after an error.
 	Started func(kind meta.Kind, stop func())
 }
@@ -159,31 +161,46 @@ func (r *Reconcilers) startNamedConfigs(ctx context.Context, kind meta.Kind, key
 
 // StartUsers does not wait for a first pass, because checking passwords is slow by design.
 func (r *Reconcilers) StartUsers() {
-	var stored *auth.StoredHosts
-	reconciler := StartUsers(UserOptions{
+	checks := &userChecks{inForce: r.UserInForce}
+	options := UserOptions{
 		Store: r.Store, Logger: r.Logger, Keys: r.Keys, Passwords: r.Passwords,
-		CheckEnforced: r.checkEnforced,
-		Check:         func(user *meta.KafkaUser) error { _, err := stored.Parse(user); return err },
-		FirstList:     func(objects []meta.Object) { stored = auth.NewStoredHosts(objects) },
-		CheckHosts:    checkHosts,
+		Check:         checks.spec,
+		FirstList:     func(objects []meta.Object) { checks.stored = auth.NewStoredHosts(objects) },
+		CheckHosts:    checks.hosts,
 		CheckOverride: func(user *meta.KafkaUser) error { _, err := auth.ParseQuotaOverride(user); return err },
-	})
-	r.Started(meta.KindUser, reconciler.Close)
+	}
+	if !r.UnknownBroker && !r.Config.EnforcesACLs() {
+		options.CheckEnforced = checks.unenforced
+	}
+	r.Started(meta.KindUser, StartUsers(options).Close)
 }
 
-func (r *Reconcilers) checkEnforced(resource *meta.KafkaUser) error {
-	if r.UnknownBroker || r.Config.EnforcesACLs() {
-		return nil
+// userChecks judges specs on the goroutine of a UserReconciler. The checks of one user follow each
+// other, so they share the parsed ACLs.
+type userChecks struct {
+	stored  *auth.StoredHosts
+	inForce func(name string) *auth.User // may be nil
+	last    *auth.User
+}
+
+func (c *userChecks) spec(resource *meta.KafkaUser) (err error) {
+	if c.inForce != nil {
+		c.last = c.inForce(resource.KafkaName())
 	}
-	user, err := auth.ParseUser(resource)
+	c.last, err = c.stored.Parse(resource, c.last)
+	return err
+}
+
+func (c *userChecks) unenforced(resource *meta.KafkaUser) error {
+	user, err := auth.ParseEdited(resource, c.last)
 	if err != nil {
 		return err
 	}
 	return user.WithoutAuthorizer()
 }
 
-func checkHosts(resource *meta.KafkaUser) (malformed bool, problem error) {
-	user, err := auth.ParseUser(resource)
+func (c *userChecks) hosts(resource *meta.KafkaUser) (malformed bool, problem error) {
+	user, err := auth.ParseEdited(resource, c.last)
 	if err == nil {
 		err = user.CheckHosts()
 	}

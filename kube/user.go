@@ -52,6 +52,7 @@ type UserReconciler struct {
 	options   UserOptions
 	loop      *watch.Loop
 	retryTask *watch.Task
+	acls      aclEdits
 	// flushTask and stopPasswords are nil without UserOptions.Passwords.
 	flushTask     *watch.Task
 	stopPasswords func()
@@ -90,6 +91,7 @@ func StartUsers(o UserOptions) *UserReconciler {
 		MaxBatch: maxBatch,
 	})
 	r.retryTask = r.loop.NewTask(r.tryAgain)
+	r.acls = aclEdits{task: r.loop.NewTask(func(ctx context.Context) { r.reconcileAll(ctx, r.acls.due()) })}
 	if o.Passwords != nil {
 		r.stopPasswords = r.startPasswords()
 	}
@@ -135,7 +137,11 @@ func (r *UserReconciler) apply(ctx context.Context, events iter.Seq[meta.Event])
 		if user, ok := event.Object.(*meta.KafkaUser); ok && event.Type == meta.Deleted {
 			r.options.Logger.Info("the resource of a user was deleted", "user", user.KafkaName(), "resource", user.Metadata.Name)
 		}
-		names = append(names, r.note(event)...)
+		user, isUser := event.Object.(*meta.KafkaUser)
+		postponed := isUser && event.Type == meta.Modified && r.acls.postpone(r.users[user.Metadata.Name], user)
+		if touched := r.note(event); !postponed {
+			names = append(names, touched...)
+		}
 	}
 	slices.Sort(names)
 	r.reconcileAll(ctx, slices.Compact(names))

@@ -377,3 +377,28 @@ func TestPasswordOfAUserRemovedMeanwhile(t *testing.T) {
 		t.Errorf("the next user has not a password of its own: %+v", next)
 	}
 }
+
+func TestStreamOfACLEditsGetsFewStatuses(t *testing.T) {
+	t.Parallel()
+	h := userHarnessIn(t, testutil.MemoryDir(t))
+	user := &meta.KafkaUser{APIVersion: meta.APIVersion, Kind: meta.KindUser, Metadata: meta.ObjectMeta{Name: "a"}}
+	_, err := h.store.Create(t.Context(), user)
+	testutil.Must(t, err)
+	begun := time.Now()
+	const edits = 40
+	for i := range int64(edits) {
+		user.Spec.Authorization = meta.Raw(fmt.Sprintf(`{"acls":[{"host":"10.0.0.%d"}]}`, i))
+		_, err := h.store.Update(t.Context(), user)
+		testutil.Must(t, err)
+		time.Sleep(5 * time.Millisecond) // time enough for a status
+	}
+	statuses := map[int64]bool{}
+	h.await("a", "reconciled", func(user *meta.KafkaUser) bool {
+		statuses[user.Status.ObservedGeneration] = true
+		return user.Status.ObservedGeneration == edits+1
+	})
+	// Each status also comes back through the watch, and may then be written for a later edit.
+	if most := 5 + 2*int(time.Since(begun)/(250*time.Millisecond)); len(statuses) > most {
+		t.Errorf("%d statuses, want at most %d", len(statuses), most)
+	}
+}

@@ -114,6 +114,12 @@ func ConfigFor(objects []Object, name string) *KafkaConfig {
 	return found
 }
 
+// ConfigFinder is a store that need not list a kind for ConfigFor.
+type ConfigFinder interface {
+	// ConfigFor returns a copy of the resource or nil, and the number of resources of the kind.
+	ConfigFor(kind Kind, name string) (_ *KafkaConfig, ofKind int)
+}
+
 // NamedConfigs are the overrides in force, by name of the group or subscription.
 // Immutable once in an Image.
 type NamedConfigs map[string]map[string]string

@@ -65,7 +65,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		Config: s.config, Logger: s.logger, LogLevel: s.level, Memory: &s.memory, Capacity: s.capacity,
 		Authorizer: authorizer, Users: s.users, Quotas: s.quotas, Policies: s.policies,
 		Resources: cmp.Or(s.adminResources, s.resources), ResourcesDir: s.resourcesDir, Images: s.images, Logs: s.store,
-		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil,
+		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil, Configs: s.configs,
 		BrokerSecurity: s.security, Cluster: s.adminCluster(), MirrorReport: s.mirrorReport,
 		MirrorPath: s.mirror.Path, MirrorTopicID: s.mirrorTopicID, MirrorFresh: s.mirror.AskFresh,
 	})

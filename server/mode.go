@@ -32,6 +32,8 @@ type mode interface {
 // resourceSetup is a mode's resource store and the rules for creating and removing topics.
 // Only resources is required.
 type resourceSetup struct {
+	// configs is nil unless the store can find them by name.
+	configs meta.ConfigFinder
 	// capacity is set by countResources, in every mode.
 	capacity *capacity.Ledger
 

@@ -83,7 +83,10 @@ func (m *standaloneMode) openResources(_ context.Context, s *Server) (_ resource
 	}
 	s.onStop("the resource store", bounded(limits.StopStepTimeout, m.files.Close))
 	resourceMetrics(s.registry, m.files)
-	return resourceSetup{resources: m.files, resourcesDir: dir, trash: bin, vetRemoval: vetRemoval, checkAutoCreation: m.checkAutoCreation}, nil
+	return resourceSetup{
+		resources: m.files, configs: m.files, resourcesDir: dir,
+		trash: bin, vetRemoval: vetRemoval, checkAutoCreation: m.checkAutoCreation,
+	}, nil
 }
 
 // checkAutoCreation keeps clients from auto-creating a topic whose manifest has a mistake. The new

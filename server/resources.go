@@ -74,6 +74,7 @@ func (s *Server) existingPartitions(topic string, id meta.UUID) (count int32) {
 // not changed any user.
 func (s *Server) startUserReconciler(context.Context) error {
 	if s.reconcilers != nil {
+		s.reconcilers.UserInForce = s.users.User
 		s.reconcilers.StartUsers()
 	}
 	return nil

@@ -12,7 +12,9 @@ import (
 
 // rules are the quotas of all entities but named users. They are immutable.
 type rules struct {
-	values map[Entity]map[string]float64
+	// configs is what SetEntities was given.
+	configs map[string]map[string]string
+	values  map[Entity]map[string]float64
 	// ipRates has the default under the zero address.
 	ipRates map[netip.Addr]float64
 	// byClientID is set if any entity has a client id part.
@@ -22,35 +24,71 @@ type rules struct {
 }
 
 // SetEntities replaces the quotas of all entities but named users. configs has the configuration
-// of each KafkaQuota by its name. Those that ParseConfig refuses are left out and reported.
+// of each KafkaQuota by its name, and must not change any more. Only those that differ from the last
+// call are parsed. Those that ParseConfig refuses are left out and reported. Calls must not overlap.
 func (m *Manager) SetEntities(configs map[string]map[string]string) error {
-	next := &rules{values: make(map[Entity]map[string]float64, len(configs)), ipRates: map[netip.Addr]float64{}}
-	next.longClientIDs = map[string]string{}
+	before := m.rules.Load()
+	next := &rules{
+		configs: configs, values: make(map[Entity]map[string]float64),
+		ipRates: map[netip.Addr]float64{}, longClientIDs: map[string]string{},
+	}
+	if before.values != nil {
+		next.values = maps.Clone(before.values)
+	}
+	drop := func(path string) {
+		if entity, _, err := ParseConfig(path, before.configs[path]); err == nil {
+			delete(next.values, entity)
+		}
+	}
 	var refused []error
+	kept := 0
 	for path, config := range configs {
+		if old, ok := before.configs[path]; ok {
+			if kept++; maps.Equal(old, config) {
+				continue
+			}
+			drop(path)
+		}
 		entity, values, err := ParseConfig(path, config)
 		if err != nil {
 			refused = append(refused, fmt.Errorf("%.100q: %w", path, err))
 			continue
 		}
 		next.values[entity] = values
-		next.byClientID = next.byClientID || entity.ClientID.Present
+	}
+	if kept < len(before.configs) {
+		for path := range before.configs {
+			if _, ok := configs[path]; !ok {
+				drop(path)
+			}
+		}
+	}
+	next.index()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.rules.Store(next)
+	m.invalidate()
+	return errors.Join(refused...)
+}
+
+// index derives the other fields from values.
+func (r *rules) index() {
+	for entity, values := range r.values {
+		r.byClientID = r.byClientID || entity.ClientID.Present
 		if id := entity.ClientID.Value; len(id) > longClientIDBytes {
-			next.longClientIDs[id] = id
+			r.longClientIDs[id] = id
+		}
+		if !entity.IP.Present {
+			continue
 		}
 		if rate, ok := values[ConnectionCreationRate]; ok {
 			var ip netip.Addr
 			if entity.IP.Value != "" {
 				ip = netip.MustParseAddr(entity.IP.Value)
 			}
-			next.ipRates[ip] = rate
+			r.ipRates[ip] = rate
 		}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.rules.Store(next)
-	m.invalidate()
-	return errors.Join(refused...)
 }
 
 // Entities yields what SetEntities has put in force. The values must not be changed.

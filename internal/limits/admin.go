@@ -21,7 +21,7 @@ const (
 	// ACLsPerUser is the maximum number of ACL entries that admin requests may put into one KafkaUser.
 	//
 	// That is about a megabyte of manifest, the most that Kubernetes keeps in one resource. Each
-	// change costs time and memory in proportion to all entries.
+	// change writes the whole manifest.
 	ACLsPerUser = 10_000
 )
 

@@ -11,7 +11,7 @@ const (
 	// give a quota.
 	QuotaOverrides = 100_000
 	// QuotaEntities is the number of KafkaQuota resources at which AlterClientQuotas creates no more.
-	// Each change reconciles all of them.
+	// In cluster mode each change lists all of them.
 	QuotaEntities = 5_000
 	// QuotaNameBytes is the longest user name or client id that AlterClientQuotas accepts. It is the
 	// longest client id that a request header can carry.

@@ -136,7 +136,7 @@ func TestUsersAsWritten(t *testing.T) {
 			for _, permission := range []auth.Permission{auth.PermissionAllow, auth.PermissionDeny} {
 				for _, pattern := range []auth.PatternType{auth.PatternLiteral, auth.PatternPrefixed} {
 					b := auth.Binding{Resource: auth.Resource{Type: resource, Name: name, Pattern: pattern}, Host: "*", Operation: operation, Permission: permission}
-					if _, err := auth.AddBindings(&user, []auth.Binding{b}); err != nil {
+					if _, err := auth.AddBindings(&user, nil, []auth.Binding{b}); err != nil {
 						t.Fatal(err)
 					}
 				}

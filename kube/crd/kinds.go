@@ -275,7 +275,7 @@ func authorization(s *Schema) {
 func writtenNames() (types, operations []string) {
 	bind := func(resource auth.ResourceType, operation auth.Operation) (typeName, operationName string) {
 		user := &meta.KafkaUser{}
-		_, err := auth.AddBindings(user, []auth.Binding{{Resource: auth.Resource{Type: resource, Name: "x"}, Host: "*", Operation: operation}})
+		_, err := auth.AddBindings(user, nil, []auth.Binding{{Resource: auth.Resource{Type: resource, Name: "x"}, Host: "*", Operation: operation}})
 		raw, marshalErr := json.Marshal(user.Spec.Authorization)
 		var written struct {
 			ACLs []struct {

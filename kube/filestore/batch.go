@@ -4,7 +4,6 @@ package filestore
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,13 +34,13 @@ type fileWrite struct {
 	key resourceKey
 	op  writeOp
 
-	object   meta.Object                               // creation
-	text     string                                    // creation
-	version  string                                    // change, status: the resourceVersion that must be current; "" is any
-	patchFor func(meta.Object) (map[string]any, error) // change
-	status   json.RawMessage                           // status; change: nil keeps the status
-	uid      string                                    // deletion
-	cause    error                                     // failed
+	object  meta.Object     // creation; change: it has the wanted spec, labels and annotations
+	text    string          // creation
+	version string          // change, status: the resourceVersion that must be current; "" is any
+	patch   map[string]any  // change without an object
+	status  json.RawMessage // status; change: nil keeps the status
+	uid     string          // deletion
+	cause   error           // failed
 
 	done   bool
 	result meta.Object
@@ -69,6 +68,7 @@ type fileChange struct {
 	event      meta.EventType
 	object     meta.Object
 
+	parsed    []parsedDocument // the documents that a draft has changed
 	documents []parsedDocument
 	written   *resourceFile
 	err       error
@@ -266,7 +266,7 @@ func (s *Store) writeFiles(changes []*fileChange) {
 // +checklocks:s.writeMu
 func (s *Store) stage(changes []*fileChange) {
 	stage := func(change *fileChange, before *resourceFile, waiting *waitingFile) {
-		if change.documents, change.err = before.reparse(change.text, waiting.unchanged(before)); change.err != nil {
+		if change.documents, change.err = before.reparse(change.text, waiting.unchanged(before), change.parsed...); change.err != nil {
 			change.err = fmt.Errorf("the new content of %s cannot be parsed: %w", change.path, change.err)
 			return
 		}
@@ -305,7 +305,7 @@ func (s *Store) replace(change *fileChange) error {
 	entry, err := s.fs.Stat(temp)
 	if err == nil {
 		change.written = &resourceFile{
-			sum: sha256.Sum256([]byte(change.text)), documents: change.documents,
+			sum: segmentSum(change.text), documents: change.documents,
 			identity: fileIdentity(s.fs, temp), sizeBytes: entry.SizeBytes, modifiedMs: entry.ModifiedMs,
 		}
 		err = replaceUnchanged(s.fs, change.path, s.files[change.path], change.written)

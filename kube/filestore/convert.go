@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"kaas/internal/limits"
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 )
 
@@ -29,26 +30,26 @@ type Document struct {
 // ReadDocuments returns the objects of a YAML or JSON file, with the items of a List in its
 // place. An error names the document, and counts lines from the start of the file.
 func ReadDocuments(content string) ([]Document, error) {
-	segments := splitDocuments(content)
+	segments := yamltext.SplitDocuments(content)
 	if len(segments) > limits.ResourceFileDocuments {
 		return nil, fmt.Errorf("the file has more than %d documents; split it", limits.ResourceFileDocuments)
 	}
 	var documents []Document
-	reader, number, lines := yamlReader{lists: true}, 0, 0
+	reader, number, lines := yamltext.Reader{Lists: true}, 0, 0
 	for _, segment := range segments {
-		tree, root, err := reader.tree(segment)
+		document, err := reader.Read(segment)
 		if err != nil {
-			if _, _, inFile := (&yamlReader{lists: true}).tree(strings.Repeat("\n", lines) + segment); inFile != nil {
+			if _, inFile := (&yamltext.Reader{Lists: true}).Read(strings.Repeat("\n", lines) + segment); inFile != nil {
 				err = inFile
 			}
 			return nil, fmt.Errorf("document %d: %w", number+1, err)
 		}
 		lines += strings.Count(segment, "\n")
-		if tree == nil {
+		if document.Tree == nil {
 			continue
 		}
 		number++
-		if documents, err = appendDocument(documents, fmt.Sprintf("document %d", number), tree, anchorHoldersOf(root)); err != nil {
+		if documents, err = appendDocument(documents, fmt.Sprintf("document %d", number), document.Tree, document.AnchorHolders()); err != nil {
 			return nil, err
 		}
 	}
@@ -56,11 +57,11 @@ func ReadDocuments(content string) ([]Document, error) {
 }
 
 func appendDocument(documents []Document, position string, tree map[string]any, anchorHolders map[string]bool) (_ []Document, err error) {
-	apiVersion, kind := typeOf(tree)
+	apiVersion, kind := yamltext.TypeOf(tree)
 	if apiVersion == "" || kind == "" {
 		return nil, fmt.Errorf("%s: a mapping with apiVersion and kind is needed", position)
 	}
-	items, hasItems := tree[spellingIn(tree, "items")]
+	items, hasItems := tree[yamltext.SpellingIn(tree, "items")]
 	if !strings.HasSuffix(string(kind), "List") || !hasItems && kind != "List" && !isMeantForKaas(apiVersion, kind) {
 		return append(documents, Document{position, apiVersion, kind, tree, anchorHolders}), nil
 	}
@@ -68,7 +69,7 @@ func appendDocument(documents []Document, position string, tree map[string]any, 
 	if !ok {
 		return nil, fmt.Errorf("%s: a List needs a list in items", position)
 	}
-	if token, _ := treeAt(tree, "metadata")["continue"].(string); token != "" {
+	if token, _ := yamltext.TreeAt(tree, "metadata")["continue"].(string); token != "" {
 		return nil, fmt.Errorf("%s: the List is one page of several (metadata.continue is set); export it with kubectl get", position)
 	}
 	for i, item := range list {
@@ -94,7 +95,7 @@ func (d Document) Decode() (object meta.Object, leftOut []string, err error) {
 	tree := maps.Clone(d.Tree)
 	c := &fieldCheck{kind: d.Kind, anchorHolders: d.anchorHolders}
 	c.walk(nil, tree, meta.ManifestFields(d.Kind))
-	c.checkConfig(treeAt(tree, "spec", "config"))
+	c.checkConfig(yamltext.TreeAt(tree, "spec", "config"))
 	if len(c.unresolved) > 0 {
 		return nil, nil, errors.New(strings.Join(c.unresolved, ", "))
 	}
@@ -103,13 +104,13 @@ func (d Document) Decode() (object meta.Object, leftOut []string, err error) {
 	}
 	for _, field := range unsupportedUserFields {
 		path := strings.Split(field.path, ".")
-		if parent, key := treeAt(tree, path[:len(path)-1]...), path[len(path)-1]; parent[key] != nil {
+		if parent, key := yamltext.TreeAt(tree, path[:len(path)-1]...), path[len(path)-1]; parent[key] != nil {
 			c.findings = append(c.findings, fmt.Sprintf("unsupported field %q (%s)", field.path, field.why))
 			delete(parent, key)
 		}
 	}
 	delete(tree, "status")
-	delete(treeAt(tree, "metadata"), "creationTimestamp")
+	delete(yamltext.TreeAt(tree, "metadata"), "creationTimestamp")
 	object, err = objectFromTree(d.Kind, tree)
 	return object, c.findings, err
 }

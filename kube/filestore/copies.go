@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -66,16 +67,17 @@ func placedFiles(dir string, content []byte) (paths []string) {
 }
 
 func isMeantAsManifest(content string) bool {
-	var reader yamlReader
-	return slices.ContainsFunc(splitDocuments(content), func(segment string) bool {
+	var reader yamltext.Reader
+	return slices.ContainsFunc(yamltext.SplitDocuments(content), func(segment string) bool {
 		if len(segment) > siftedDocumentBytes {
 			return mentionsResource(segment)
 		}
-		tree, _, err := reader.tree(segment)
+		document, err := reader.Read(segment)
 		if err != nil {
 			return mentionsResource(segment)
 		}
-		apiVersion, kind := typeOf(tree)
+		tree := document.Tree
+		apiVersion, kind := yamltext.TypeOf(tree)
 		if apiVersion == meta.SecretAPIVersion && kind == "" {
 			return tree["data"] != nil || tree["stringData"] != nil
 		}

@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 )
 
@@ -16,8 +15,6 @@ import (
 const (
 	// reportedFields is how many unknown fields of a resource a condition names.
 	reportedFields = 10
-	// reportedNameBytes is the length at which a name from a file is cut in a message.
-	reportedNameBytes = 100
 )
 
 // Every field that kaas does not know is named in the condition FieldsKnown. Most have no
@@ -44,15 +41,15 @@ type fieldCheck struct {
 // changes the tree: known fields get their proper letter case, and spec.unresolved is set.
 func checkFields(kind meta.Kind, tree map[string]any, anchorHolders map[string]bool) string {
 	c := &fieldCheck{kind: kind, anchorHolders: anchorHolders}
-	carried, _ := treeAt(tree, "spec")[unresolvedField].([]any)
-	delete(treeAt(tree, "spec"), unresolvedField)
+	carried, _ := yamltext.TreeAt(tree, "spec")[unresolvedField].([]any)
+	delete(yamltext.TreeAt(tree, "spec"), unresolvedField)
 	c.walk(nil, tree, meta.ManifestFields(kind))
-	c.checkConfig(treeAt(tree, "spec", "config"))
+	c.checkConfig(yamltext.TreeAt(tree, "spec", "config"))
 	c.checkStrimzi(tree)
 	for _, item := range carried {
 		// Annotations are carried themselves, and may have been removed since.
 		if text, ok := item.(string); ok && !strings.HasPrefix(text, annotationProblem) && !slices.Contains(c.unresolved, text) {
-			c.report(true, clip(text, 4*reportedNameBytes))
+			c.report(true, yamltext.Clip(text, 4*yamltext.ReportedNameBytes))
 		}
 	}
 	if len(c.unresolved) > 0 && kind != meta.KindSecret {
@@ -107,7 +104,7 @@ func (p fieldPath) String() string {
 	var text strings.Builder
 	for _, step := range p {
 		if key, ok := step.(string); ok {
-			text.WriteString("." + clip(key, reportedNameBytes))
+			text.WriteString("." + yamltext.Clip(key, yamltext.ReportedNameBytes))
 		} else {
 			fmt.Fprintf(&text, "[%d]", step)
 		}
@@ -117,9 +114,9 @@ func (p fieldPath) String() string {
 
 func (c *fieldCheck) walk(path fieldPath, value any, known meta.FieldSet) {
 	switch v := value.(type) {
-	case ambiguousNumber:
+	case yamltext.AmbiguousNumber:
 		if path[0] == "spec" {
-			c.report(true, fmt.Sprintf("ambiguous number in %q (YAML reads %s as %s; write plain digits)", path, clip(v.written, reportedNameBytes), v.value))
+			c.report(true, fmt.Sprintf("ambiguous number in %q (YAML reads %s as %s; write plain digits)", path, yamltext.Clip(v.Written, yamltext.ReportedNameBytes), v.Value))
 		}
 	case []any:
 		if known == nil {
@@ -215,7 +212,7 @@ func misplaced(key, parent string, fields meta.FieldSet) (name, path string) {
 		return name, parent + "." + name
 	}
 	if _, hasConfig := fields["config"]; hasConfig && strings.Contains(key, ".") && !strings.Contains(key, "/") {
-		return "", parent + ".config." + clip(key, reportedNameBytes)
+		return "", parent + ".config." + yamltext.Clip(key, yamltext.ReportedNameBytes)
 	}
 	for _, inner := range fields.Names() {
 		if _, ok := fields[inner][key]; ok && key != "type" {
@@ -276,52 +273,4 @@ func (c *fieldCheck) checkConfig(config map[string]any) {
 			c.report(true, fmt.Sprintf("unknown field %q (write \"key: value\", and put a value with commas in quotes)", path))
 		}
 	}
-}
-
-// anchorHoldersOf returns the top-level keys of a document below which an anchor is defined.
-func anchorHoldersOf(root *yaml.Node) map[string]bool {
-	var holders map[string]bool
-	for i := 0; i+1 < len(root.Content); i += 2 {
-		if hasAnchor(root.Content[i+1]) {
-			if holders == nil {
-				holders = make(map[string]bool)
-			}
-			holders[root.Content[i].Value] = true
-		}
-	}
-	return holders
-}
-
-func hasAnchor(node *yaml.Node) bool {
-	return node.Anchor != "" || slices.ContainsFunc(node.Content, hasAnchor)
-}
-
-// respell returns a merge patch with the field names in the letter case that the document
-// uses, so that a change of "config" does not add a second block beside "Config".
-func respell(patch, document map[string]any, known meta.FieldSet) map[string]any {
-	if known == nil || patch == nil {
-		return patch
-	}
-	out := make(map[string]any, len(patch))
-	for key, value := range patch {
-		written := spellingIn(document, key)
-		if inner, ok := value.(map[string]any); ok {
-			value = respell(inner, treeAt(document, written), known[key])
-		}
-		out[written] = value
-	}
-	return out
-}
-
-// spellingIn is the key of a mapping that fixLetterCase takes for the field.
-func spellingIn(mapping map[string]any, field string) string {
-	if _, ok := mapping[field]; ok {
-		return field
-	}
-	for _, key := range slices.Sorted(maps.Keys(mapping)) {
-		if strings.EqualFold(key, field) {
-			return key
-		}
-	}
-	return field
 }

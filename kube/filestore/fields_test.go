@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 )
 
@@ -90,8 +91,8 @@ func TestManyUnknownFieldsMakeAShortNote(t *testing.T) {
 func TestPatchKeepsTheLetterCaseOfFields(t *testing.T) {
 	t.Parallel()
 	text := documentOf(meta.KindTopic, "Spec:\n  Config:\n    retention.ms: 1\n    segment.ms: 2")
-	got, err := patchDocument(text, []blockChange{{key: "spec", merge: map[string]any{"config": map[string]any{"retention.ms": nil}}}})
-	if want := strings.Replace(text, "    retention.ms: 1\n", "", 1); err != nil || got != want {
-		t.Errorf("%v\n%s", err, got)
+	got, err := yamltext.Patch(text, []yamltext.Change{{Key: "spec", Merge: map[string]any{"config": map[string]any{"retention.ms": nil}}}})
+	if want := strings.Replace(text, "    retention.ms: 1\n", "", 1); err != nil || got.Text != want {
+		t.Errorf("%v\n%s", err, got.Text)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"kaas/internal/limits"
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 )
 
@@ -18,14 +19,14 @@ type InspectedDocument struct {
 // Inspect parses the content of a resource file without a store. Unlike the store, it goes
 // on after a document that cannot be read.
 func Inspect(content string) ([]InspectedDocument, error) {
-	segments := splitDocuments(content)
+	segments := yamltext.SplitDocuments(content)
 	if len(segments) > limits.ResourceFileDocuments {
 		return nil, fmt.Errorf("the file has more than %d documents; split it", limits.ResourceFileDocuments)
 	}
 	documents := make([]InspectedDocument, len(segments))
-	var reader yamlReader
+	var reader yamltext.Reader
 	for i, segment := range segments {
-		parsed, err := reader.manifest(segment)
+		parsed, err := readManifest(&reader, segment)
 		documents[i] = InspectedDocument{Text: segment, Object: parsed.object, Note: parsed.note, Err: err}
 	}
 	return documents, nil

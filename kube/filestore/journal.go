@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"path/filepath"
@@ -301,14 +300,30 @@ func (j *journal) put(entry *journalEntry, kept bool) error {
 	}
 	entry.loaded = false
 	j.take(entry)
-	line, err := json.Marshal(entry)
+	pending, err := entry.appendLine(j.pending)
 	if err != nil {
 		return err
 	}
-	j.pending = append(append(j.pending, line...), '\n')
+	j.pending = pending
 	j.lines++
 	j.unsynced = j.unsynced || !kept
 	return nil
+}
+
+// appendLine copies the spec, which is compact JSON and may be large, past the encoder.
+func (e *journalEntry) appendLine(lines []byte) ([]byte, error) {
+	rest := *e
+	rest.Spec = nil
+	line, err := json.Marshal(&rest)
+	if err != nil {
+		return nil, err
+	}
+	lines = slices.Grow(lines, len(line)+len(e.Spec)+len(`,"spec":`)+1)
+	lines = append(lines, line[:len(line)-1]...)
+	if e.Spec != nil {
+		lines = append(append(lines, `,"spec":`...), e.Spec...)
+	}
+	return append(lines, "}\n"...), nil
 }
 
 // flush writes what was put since the last one, with one write and at most one sync.
@@ -364,34 +379,6 @@ func (j *journal) close() error {
 	err := errors.Join(j.flush(), j.file.Datasync(), j.file.Close())
 	j.file = nil
 	return err
-}
-
-// readFile reads a whole file of at most maxBytes.
-func readFile(fsys vfs.FS, path string, maxBytes int64) ([]byte, error) {
-	file, err := fsys.OpenFile(path, vfs.ReadOnly)
-	if err != nil {
-		return nil, err
-	}
-	size, err := file.Size()
-	if err == nil && size > maxBytes {
-		err = fmt.Errorf("%s has %d bytes; at most %d are read", path, size, maxBytes)
-	}
-	if err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	content := make([]byte, size)
-	n := 0
-	for n < len(content) {
-		read, err := file.ReadAt(content[n:], int64(n))
-		n += read
-		if err != nil && !errors.Is(err, io.EOF) {
-			return nil, errors.Join(err, file.Close())
-		}
-		if err != nil || read == 0 {
-			break // shorter than it was a moment ago: what there is
-		}
-	}
-	return content[:n], file.Close()
 }
 
 // replaceFile makes path hold content, atomically and durably: a new file beside

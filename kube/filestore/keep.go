@@ -7,10 +7,12 @@ import (
 	"hash/maphash"
 	"iter"
 	"maps"
+	"math/bits"
 	"slices"
 	"strings"
 	"time"
 
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 )
 
@@ -36,10 +38,10 @@ import (
 
 // setGood notes what judgeEnd and cutOff compare with.
 func (f *resourceFile) setGood(text string) {
-	if f.goodBytes = 0; endsWithNewline(text) {
+	if f.goodBytes = 0; yamltext.EndsWithNewline(text) {
 		f.goodBytes = int64(len(text))
 	}
-	f.lines = lineSums(decodedText(text))
+	f.lines = lineSums(yamltext.Decoded(text))
 }
 
 // keepGood carries over what a file says while its new content is not believed.
@@ -50,16 +52,15 @@ func (f *resourceFile) keepGood(old *resourceFile) {
 
 var lineSeed = maphash.MakeSeed()
 
-// lineSums has, for each complete line, the hash of the text up to its end.
+// lineSums has, for each complete line, a hash of the text up to its end.
 func lineSums(text string) []uint64 {
-	var hash maphash.Hash
-	hash.SetSeed(lineSeed)
-	sums := make([]uint64, 0, strings.Count(text, "\n"))
-	for line := range strings.Lines(text) {
-		if strings.HasSuffix(line, "\n") {
-			_, _ = hash.WriteString(line) // never fails
-			sums = append(sums, hash.Sum64())
-		}
+	const odd = 0x9e3779b97f4a7c15
+	sums := make([]uint64, strings.Count(text, "\n"))
+	var sum uint64
+	for i := range sums {
+		end := strings.IndexByte(text, '\n')
+		sum = bits.RotateLeft64(sum*odd, 32) ^ maphash.String(lineSeed, text[:end])
+		sums[i], text = sum, text[end+1:]
 	}
 	return sums
 }
@@ -107,7 +108,7 @@ func resourcesOf(documents []parsedDocument) []resourceKey {
 
 // judgeEnd refuses content whose end seems to be missing.
 func judgeEnd(old *resourceFile, content []byte) error {
-	if old == nil || len(old.keys()) == 0 || int64(len(content)) >= old.goodBytes || endsWithNewline(string(content)) {
+	if old == nil || len(old.keys()) == 0 || int64(len(content)) >= old.goodBytes || yamltext.EndsWithNewline(string(content)) {
 		return nil
 	}
 	return fmt.Errorf("its end is missing: %d bytes without a newline at the end, before there were %d with one. If it is complete, end it with a newline; to delete what it held, remove the file", len(content), old.goodBytes)

@@ -4,7 +4,6 @@ package filestore
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"io/fs"
 	"os"
@@ -12,8 +11,6 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
-
-	"kaas/internal/limits"
 )
 
 // notifier is the goroutine that looks for edits by hand: soon after a
@@ -159,6 +156,6 @@ func (n *notifier) matters(event fsnotify.Event) bool {
 	}
 	// Most likely the echo of an own write. An edit of the same length within the
 	// same millisecond looks alike, so the content decides.
-	content, err := readFile(s.fs, event.Name, limits.ResourceFileBytes)
-	return err != nil || sha256.Sum256(content) != file.sum
+	sum, err := fileSum(s.fs, event.Name)
+	return err != nil || sum != file.sum
 }

@@ -3,7 +3,6 @@
 package filestore
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,7 +10,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/meta"
 )
@@ -68,11 +66,11 @@ func exchangeUnchanged(path string, known, staged *resourceFile) error {
 
 // stillAsRead returns a conflict unless the file has the known content, or is missing as expected.
 func stillAsRead(fsys vfs.FS, path string, known *resourceFile) error {
-	content, err := readFile(fsys, path, limits.ResourceFileBytes)
+	sum, err := fileSum(fsys, path)
 	switch {
 	case known == nil && errors.Is(err, fs.ErrNotExist):
 		return nil
-	case err == nil && known != nil && sha256.Sum256(content) == known.sum:
+	case err == nil && known != nil && sum == known.sum:
 		return nil
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err

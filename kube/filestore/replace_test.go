@@ -1,7 +1,6 @@
 package filestore
 
 import (
-	"crypto/sha256"
 	"errors"
 	"os"
 	"path/filepath"
@@ -15,7 +14,7 @@ import (
 
 func TestEditAfterTheLastCheckIsNotOverwritten(t *testing.T) {
 	t.Parallel()
-	fileOf := func(text string) *resourceFile { return &resourceFile{sum: sha256.Sum256([]byte(text))} }
+	fileOf := func(text string) *resourceFile { return &resourceFile{sum: segmentSum(text)} }
 	for name, c := range map[string]struct {
 		known     *resourceFile
 		now, want string // empty: there is no file

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kaas/internal/budget"
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
@@ -107,7 +108,7 @@ func secretsOf(object meta.Object) []string {
 	if !ok {
 		return nil
 	}
-	name, _ := treeAt(user.Spec.Authentication, "password", "valueFrom", "secretKeyRef")["name"].(string)
+	name, _ := yamltext.TreeAt(user.Spec.Authentication, "password", "valueFrom", "secretKeyRef")["name"].(string)
 	return []string{user.Metadata.Name, user.Status.Secret, name}
 }
 
@@ -162,7 +163,7 @@ func (s *Store) checkSize(segment string) error {
 	if len(segment) < smallDocumentBytes {
 		return nil
 	}
-	bytes := int64(estimateValues(segment))*parseValueBytes + int64(len(segment))*parseTextCopies
+	bytes := int64(yamltext.EstimateValues(segment))*parseValueBytes + int64(len(segment))*parseTextCopies
 	if bytes <= parseShares*s.options.Memory.Share.PlannedBytes() {
 		return nil
 	}

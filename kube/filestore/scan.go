@@ -3,13 +3,12 @@
 package filestore
 
 import (
-	"crypto/sha256"
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -331,6 +330,18 @@ func (s *Store) anyMissing() bool {
 func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 	old := s.files[path]
 	next := &resourceFile{sizeBytes: stat.SizeBytes, modifiedMs: stat.ModifiedMs, irregular: stat.Irregular, identity: fileIdentity(s.fs, path), readOnly: whyReadOnly(s.fs, path)}
+	unchanged := func(sum uint64) bool {
+		if old == nil || old.sum != sum || s.isDue(path) {
+			return false
+		}
+		old.sizeBytes, old.modifiedMs, old.identity, old.readOnly = stat.SizeBytes, stat.ModifiedMs, next.identity, next.readOnly
+		return true
+	}
+	if isRegular(stat) && stat.SizeBytes >= smallDocumentBytes && s.looksAsRead(path, stat) { // no copy is needed then
+		if sum, err := fileSum(s.fs, path); err == nil && unchanged(sum) {
+			return false
+		}
+	}
 	var content []byte
 	var waiting *waitingFile
 	var err error
@@ -349,12 +360,10 @@ func (s *Store) readChanged(path string, stat vfs.Entry) bool {
 		return false
 	}
 	if err == nil {
-		next.sum = sha256.Sum256(content)
-		if old != nil && old.sum == next.sum && !s.isDue(path) {
-			old.sizeBytes, old.modifiedMs, old.identity, old.readOnly = stat.SizeBytes, stat.ModifiedMs, next.identity, next.readOnly
+		text := string(content)
+		if next.sum = segmentSum(text); unchanged(next.sum) {
 			return false
 		}
-		text := string(content)
 		if next.documents, waiting, err = s.parseWithinRoom(path, text); err == nil {
 			next.setGood(text)
 			if err = judgeEnd(old, content); err == nil {
@@ -624,7 +633,7 @@ func (s *Store) adopt(object meta.Object) {
 	}
 	if entry != nil {
 		metadata.UID = entry.UID
-		spec, _, err := encodeSpecStatus(object)
+		spec, err := encodeSpec(object)
 		generation := entry.Generation
 		if err != nil || hashText(spec) != entry.SpecHash {
 			generation++
@@ -656,7 +665,7 @@ func (s *Store) inherit(object, current meta.Object) {
 	metadata, before := object.Meta(), current.Meta()
 	metadata.UID, metadata.Generation, metadata.ResourceVersion = before.UID, before.Generation, before.ResourceVersion
 	metadata.CreationTimestamp = before.CreationTimestamp
-	_, status, err := encodeSpecStatus(current)
+	status, err := encodeStatus(current)
 	if err == nil {
 		err = setStatus(object, status)
 	}
@@ -669,9 +678,9 @@ func (s *Store) inherit(object, current meta.Object) {
 }
 
 func sameSpec(a, b meta.Object) bool {
-	specA, _, errA := encodeSpecStatus(a)
-	specB, _, errB := encodeSpecStatus(b)
-	return errA == nil && errB == nil && reflect.DeepEqual(specA, specB)
+	specA, errA := encodeSpec(a)
+	specB, errB := encodeSpec(b)
+	return errA == nil && errB == nil && bytes.Equal(specA, specB)
 }
 
 func observedGeneration(object meta.Object) int64 {
@@ -683,8 +692,8 @@ func observedGeneration(object meta.Object) int64 {
 
 // sameStatus is false, too, when a status can't be encoded.
 func sameStatus(a, b meta.Object) bool {
-	_, statusA, errA := encodeSpecStatus(a)
-	_, statusB, errB := encodeSpecStatus(b)
+	statusA, errA := encodeStatus(a)
+	statusB, errB := encodeStatus(b)
 	return errA == nil && errB == nil && string(statusA) == string(statusB)
 }
 
@@ -700,8 +709,8 @@ func (s *Store) restoreStatus(keys []resourceKey) {
 		}
 		change := &fileChange{object: s.current(key)}
 		var status []byte
-		if _, status, change.err = encodeSpecStatus(change.object); status != nil {
-			change.draft, change.err = s.patchDraft(key, []blockChange{{key: "status", replace: status}})
+		if status, change.err = encodeStatus(change.object); status != nil {
+			change.draft, change.err = s.patchStatus(key, status)
 		}
 		changes = append(changes, change)
 	}

@@ -23,7 +23,7 @@ func TestStatusKeepsTheTextOfASchema(t *testing.T) {
 		"hash at the end":  schemaHead + proto + "\n    # still the schema\n",
 		"comment after":    schemaHead + proto + "\n\n# the end\n",
 		"folded":           schemaHead + strings.Replace(proto, "|", ">-", 1) + "\n",
-		"Windows":          byteOrderMark + strings.ReplaceAll(schemaHead+proto+"\n", "\n", "\r\n"),
+		"Windows":          "\ufeff" + strings.ReplaceAll(schemaHead+proto+"\n", "\n", "\r\n"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -13,7 +13,7 @@ import (
 func (s *Store) UpdateWithStatus(ctx context.Context, object meta.Object) (meta.Object, error) {
 	write := s.statusUpdate(object)
 	if write.op != writeFailed {
-		write.op, write.patchFor = writeChange, patchTo(object)
+		write.op, write.object = writeChange, object
 	}
 	return s.one(ctx, write)
 }

@@ -22,6 +22,7 @@ import (
 
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
@@ -135,6 +136,8 @@ type Store struct {
 	mu sync.Mutex
 	// +checklocks:mu
 	objects map[resourceKey]meta.Object
+	// +checklocks:mu
+	configs configIndex
 	// history holds the latest changes; event i has revision first+i.
 	// +checklocks:mu
 	history capacity.History
@@ -157,7 +160,7 @@ type resourceFile struct {
 	hints hints // of a file that cannot be parsed
 
 	sizeBytes, modifiedMs int64
-	sum                   [sha256.Size]byte
+	sum                   uint64 // fileSum
 	documents             []parsedDocument
 	positions             map[resourceKey]int // of documents; built by index
 	broken                error               // not nil: documents are those of the last good content
@@ -340,104 +343,140 @@ func (s *Store) newPath(key resourceKey) (string, error) {
 
 // Update implements meta.ResourceStore.
 func (s *Store) Update(ctx context.Context, object meta.Object) (meta.Object, error) {
-	return s.change(ctx, keyOf(object), object.Meta().ResourceVersion, patchTo(object))
+	return s.one(ctx, &fileWrite{key: keyOf(object), op: writeChange, version: object.Meta().ResourceVersion, object: object})
 }
 
 // patchTo makes the merge patch that gives a resource the spec, labels and annotations of object.
-func patchTo(object meta.Object) func(meta.Object) (map[string]any, error) {
-	return func(current meta.Object) (map[string]any, error) {
-		want, err := objectTree(object)
-		if err != nil {
-			return nil, err
-		}
-		have, err := objectTree(current)
-		if err != nil {
-			return nil, err
-		}
-		patch := make(map[string]any)
-		for _, field := range []string{"spec", "data", "stringData"} { // a Secret has no spec
-			if diff := diffPatch(treeAt(have, field), treeAt(want, field)); len(diff) > 0 {
-				patch[field] = diff
-			}
-		}
-		metadata := make(map[string]any)
-		for _, field := range []string{"labels", "annotations"} {
-			if diff := diffPatch(treeAt(have, "metadata", field), treeAt(want, "metadata", field)); len(diff) > 0 {
-				metadata[field] = diff
-			}
-		}
-		if len(metadata) > 0 {
-			patch["metadata"] = metadata
-		}
-		return patch, nil
+func patchTo(object meta.Object, have map[string]any) (map[string]any, error) {
+	want, err := objectTree(object)
+	if err != nil {
+		return nil, err
 	}
+	patch := make(map[string]any)
+	for _, field := range []string{"spec", "data", "stringData"} { // a Secret has no spec
+		if diff := yamltext.DiffPatch(yamltext.TreeAt(have, field), yamltext.TreeAt(want, field)); len(diff) > 0 {
+			patch[field] = diff
+		}
+	}
+	have, want = yamltext.TreeAt(have, "metadata"), yamltext.TreeAt(want, "metadata")
+	metadata := make(map[string]any)
+	for _, field := range []string{"labels", "annotations"} {
+		if diff := yamltext.DiffPatch(yamltext.TreeAt(have, field), yamltext.TreeAt(want, field)); len(diff) > 0 {
+			metadata[field] = diff
+		}
+	}
+	if len(metadata) > 0 {
+		patch["metadata"] = metadata
+	}
+	return patch, nil
 }
 
 // Patch implements meta.ResourceStore.
 func (s *Store) Patch(ctx context.Context, kind meta.Kind, name string, mergePatch []byte) (meta.Object, error) {
 	var patch map[string]any
-	if err := decodeJSON(mergePatch, &patch); err != nil {
+	if err := yamltext.DecodeJSON(mergePatch, &patch); err != nil {
 		return nil, fmt.Errorf("%s %s: merge patch: %w: %w", kind, name, err, meta.ErrInvalid)
 	}
-	version, _ := treeAt(patch, "metadata")["resourceVersion"].(string)
-	return s.change(ctx, resourceKey{kind, name}, version, func(meta.Object) (map[string]any, error) {
-		changes := make(map[string]any)
-		if spec, ok := patch["spec"].(map[string]any); ok {
-			changes["spec"] = spec
+	changes := make(map[string]any)
+	if spec, ok := patch["spec"].(map[string]any); ok {
+		changes["spec"] = spec
+	}
+	given, metadata := yamltext.TreeAt(patch, "metadata"), make(map[string]any)
+	for _, field := range []string{"labels", "annotations"} {
+		if value, ok := given[field]; ok {
+			metadata[field] = value
 		}
-		metadata := make(map[string]any)
-		for _, field := range []string{"labels", "annotations"} {
-			if value, ok := treeAt(patch, "metadata")[field]; ok {
-				metadata[field] = value
-			}
-		}
-		if len(metadata) > 0 {
-			changes["metadata"] = metadata
-		}
-		return changes, nil
-	})
+	}
+	if len(metadata) > 0 {
+		changes["metadata"] = metadata
+	}
+	version, _ := given["resourceVersion"].(string)
+	return s.one(ctx, &fileWrite{key: resourceKey{kind, name}, op: writeChange, version: version, patch: changes})
 }
 
-// change applies a merge patch to metadata and spec of a resource: to its object
-// and, as text, to its file.
-func (s *Store) change(ctx context.Context, key resourceKey, version string, patchFor func(meta.Object) (map[string]any, error)) (meta.Object, error) {
-	return s.one(ctx, &fileWrite{key: key, op: writeChange, version: version, patchFor: patchFor})
-}
-
+// prepareChange applies a merge patch to metadata and spec of a resource: to its object and, as text,
+// to its file.
 // +checklocks:s.writeMu
 func (s *Store) prepareChange(w *fileWrite) (*fileChange, meta.Object, error) {
 	current, err := s.writableResource(w.key, w.version)
 	if err != nil {
 		return nil, nil, err
 	}
-	patch, err := w.patchFor(current)
+	outline := s.outlineOf(w.key)
+	if outline != nil && w.object != nil && w.status == nil && s.places[w.key].keys == nil && differOnlyInACLs(current, w.object) {
+		if change, err := s.prepareSplice(w.key, current, authorizationOf(w.object)); change != nil || err != nil {
+			return change, nil, err
+		}
+	}
+	if fold := newACLFold(outline, cmp.Or(w.object, current)); fold != nil && w.patch["spec"] == nil {
+		change, object, err := s.prepareFolded(w, current, fold)
+		if !errors.Is(err, errNotFoldable) {
+			return change, object, err
+		}
+	}
+	return s.prepareFolded(w, current, nil)
+}
+
+// prepareSplice returns nil if the ACLs cannot be spliced.
+// +checklocks:s.writeMu
+func (s *Store) prepareSplice(key resourceKey, current meta.Object, wanted meta.Raw) (*fileChange, error) {
+	if wanted == authorizationOf(current) {
+		return nil, nil
+	}
+	d, document, err := s.draftOf(key)
+	if err != nil {
+		return nil, err
+	}
+	text, outline := document.acls.splice(d.segments[document.at], wanted)
+	if outline == nil {
+		return nil, nil
+	}
+	document.object, document.acls = withAuthorization(document.object, wanted), outline
+	if err := d.set(document.at, text, document); err != nil {
+		return nil, err
+	}
+	next := withAuthorization(current, wanted)
+	next.Metadata.Generation++
+	return &fileChange{draft: d, event: meta.Modified, object: next}, nil
+}
+
+// +checklocks:s.writeMu
+func (s *Store) prepareFolded(w *fileWrite, current meta.Object, fold *aclFold) (*fileChange, meta.Object, error) {
+	short, wanted := fold.shorten(current, w.object)
+	tree, err := objectTree(short)
 	if err != nil {
 		return nil, nil, err
 	}
-	next, err := patched(w.key, current, patch)
+	patch := w.patch
+	if wanted != nil {
+		if patch, err = patchTo(wanted, tree); err != nil {
+			return nil, nil, err
+		}
+	}
+	next, err := patched(w.key, tree, patch)
 	if err == nil && next == nil && w.status != nil {
 		return s.prepareStatus(w)
 	}
 	if err != nil || next == nil {
 		return nil, current.Clone(), err
 	}
-	place := s.places[w.key]
-	var changes []blockChange
-	if place.keys != nil {
+	next = fold.restore(next)
+	var changes []yamltext.Change
+	if s.places[w.key].keys != nil {
 		changes = keysChange(current)
 	}
 	for _, block := range []string{"metadata", "spec", "data", "stringData"} {
 		if inner, ok := patch[block].(map[string]any); ok {
-			changes = append(changes, blockChange{key: block, merge: inner})
+			changes = append(changes, yamltext.Change{Key: block, Merge: inner})
 		}
 	}
 	if w.status != nil {
 		if err := setStatus(next, w.status); err != nil {
 			return nil, nil, err
 		}
-		changes = append(changes, blockChange{key: "status", replace: w.status})
+		changes = append(changes, yamltext.Change{Key: "status", Replace: w.status})
 	}
-	d, err := s.patchDraft(w.key, changes)
+	d, err := s.patchDraft(w.key, changes, fold)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -445,20 +484,12 @@ func (s *Store) prepareChange(w *fileWrite) (*fileChange, meta.Object, error) {
 }
 
 // patched is the object after a merge patch; nil when that changes nothing.
-func patched(key resourceKey, current meta.Object, patch map[string]any) (meta.Object, error) {
-	before, err := objectTree(current)
-	if err != nil {
-		return nil, err
-	}
-	after, err := objectTree(current)
-	if err != nil {
-		return nil, err
-	}
-	tree, ok := mergePatch(after, patch).(map[string]any)
+func patched(key resourceKey, before, patch map[string]any) (meta.Object, error) {
+	tree, ok := yamltext.MergePatch(cloneMappings(before), patch).(map[string]any)
 	if !ok {
 		return nil, fmt.Errorf("%s: %w", key, meta.ErrInvalid)
 	}
-	diff := diffPatch(before, tree)
+	diff := yamltext.DiffPatch(before, tree)
 	if len(diff) == 0 {
 		return nil, nil
 	}
@@ -472,6 +503,17 @@ func patched(key resourceKey, current meta.Object, patch map[string]any) (meta.O
 	return next, nil
 }
 
+// cloneMappings copies what a merge patch may change. Lists are shared, since it replaces them whole.
+func cloneMappings(tree map[string]any) map[string]any {
+	clone := maps.Clone(tree)
+	for key, value := range tree {
+		if inner, ok := value.(map[string]any); ok {
+			clone[key] = cloneMappings(inner)
+		}
+	}
+	return clone
+}
+
 // UpdateStatus implements meta.ResourceStore.
 func (s *Store) UpdateStatus(ctx context.Context, object meta.Object) (meta.Object, error) {
 	return s.one(ctx, s.statusUpdate(object))
@@ -480,7 +522,7 @@ func (s *Store) UpdateStatus(ctx context.Context, object meta.Object) (meta.Obje
 // statusUpdate is the write of a status.
 func (s *Store) statusUpdate(object meta.Object) *fileWrite {
 	key := keyOf(object)
-	_, status, err := encodeSpecStatus(object)
+	status, err := encodeStatus(object)
 	if err != nil {
 		return failedWrite(key, err)
 	}
@@ -497,7 +539,7 @@ func (s *Store) prepareStatus(w *fileWrite) (*fileChange, meta.Object, error) {
 	if broken {
 		current = s.current(w.key)
 	}
-	_, have, err := encodeSpecStatus(current)
+	have, err := encodeStatus(current)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -513,7 +555,7 @@ func (s *Store) prepareStatus(w *fileWrite) (*fileChange, meta.Object, error) {
 	// and in the journal, and goes into the file when that is whole again. The
 	// status of a read-only file stays there.
 	if !broken && s.files[s.places[w.key].path].readOnly == nil {
-		change.draft, err = s.patchDraft(w.key, []blockChange{{key: "status", replace: orEmpty(w.status)}})
+		change.draft, err = s.patchStatus(w.key, orEmpty(w.status))
 	}
 	return change, nil, err
 }
@@ -633,6 +675,7 @@ func (s *Store) publish(event meta.EventType, object meta.Object, kept bool) met
 	s.revision++
 	object.Meta().ResourceVersion = formatRevision(s.revision)
 	s.objects[key] = object
+	s.configs.replace(before, object)
 	s.record(meta.Event{Type: event, Object: object, Revision: formatRevision(s.revision)})
 	s.mu.Unlock()
 	s.claimName(before, -1)
@@ -651,6 +694,7 @@ func (s *Store) unpublish(key resourceKey, how departure) {
 	s.mu.Lock()
 	object := s.objects[key]
 	delete(s.objects, key)
+	s.configs.replace(object, nil)
 	s.revision++
 	s.record(meta.Event{Type: meta.Deleted, Object: object, Revision: formatRevision(s.revision)})
 	s.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 )
 
@@ -15,7 +16,7 @@ func isStrimzi(apiVersion string, kind meta.Kind) bool {
 // dropOperatorStatus removes a status that the Strimzi operator wrote, as in the output of
 // kubectl get. Its topic id and conditions are those of another cluster.
 func dropOperatorStatus(kind meta.Kind, tree map[string]any) {
-	status := treeAt(tree, "status")
+	status := yamltext.TreeAt(tree, "status")
 	if kind == meta.KindTopic && status["partitionCount"] == nil && status["topicName"] != nil || status["username"] != nil {
 		delete(tree, "status")
 	}
@@ -34,7 +35,7 @@ func (c *fieldCheck) checkStrimzi(tree map[string]any) {
 	if c.kind != meta.KindTopic && c.kind != meta.KindUser {
 		return
 	}
-	annotations := treeAt(tree, "metadata", "annotations")
+	annotations := yamltext.TreeAt(tree, "metadata", "annotations")
 	says := func(name, want string) bool {
 		value, _ := annotations[name].(string)
 		return strings.EqualFold(value, want)
@@ -50,7 +51,7 @@ func (c *fieldCheck) checkStrimzi(tree map[string]any) {
 	}
 	for _, field := range unsupportedUserFields {
 		path := strings.Split(field.path, ".")
-		if treeAt(tree, path[:len(path)-1]...)[path[len(path)-1]] != nil {
+		if yamltext.TreeAt(tree, path[:len(path)-1]...)[path[len(path)-1]] != nil {
 			c.report(false, fmt.Sprintf("unsupported field %q (%s)", field.path, field.why))
 		}
 	}

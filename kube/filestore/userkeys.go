@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 )
 
@@ -36,7 +37,7 @@ func (p *placement) overlayKeys(object meta.Object) {
 		return
 	}
 	var keys any
-	if user.Spec.Authentication["type"] != "scram-sha-512" || hashText(scramOf(user)) != p.keys.Replaces || decodeJSON(p.keys.Scram, &keys) != nil {
+	if user.Spec.Authentication["type"] != "scram-sha-512" || hashText(scramOf(user)) != p.keys.Replaces || yamltext.DecodeJSON(p.keys.Scram, &keys) != nil {
 		p.keys = nil
 		return
 	}
@@ -45,10 +46,10 @@ func (p *placement) overlayKeys(object meta.Object) {
 }
 
 // keysChange writes all of a user's keys to a file that has become writable.
-func keysChange(object meta.Object) []blockChange {
+func keysChange(object meta.Object) []yamltext.Change {
 	user, ok := object.(*meta.KafkaUser)
 	if !ok || user.Spec.Authentication["scram"] == nil {
 		return nil
 	}
-	return []blockChange{{key: "spec", merge: map[string]any{"authentication": map[string]any{"scram": user.Spec.Authentication["scram"]}}}}
+	return []yamltext.Change{{Key: "spec", Merge: map[string]any{"authentication": map[string]any{"scram": user.Spec.Authentication["scram"]}}}}
 }

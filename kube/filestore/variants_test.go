@@ -28,15 +28,15 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 	for name, text := range map[string]string{
 		"upper.YAML":         both,
 		"mixed.Yml":          both,
-		"bom.yaml":           byteOrderMark + both,
-		"bom-separator.yaml": byteOrderMark + "---\n" + both,
-		"bom-joined.yaml":    byteOrderMark + "---\n" + a + byteOrderMark + "---\n" + b,
-		"bom-behind.yaml":    byteOrderMark + a + "---\n" + byteOrderMark + b,
-		"bom-json.yaml":      byteOrderMark + `{"apiVersion": "kaas.io/v1alpha1", "kind": "KafkaTopic", "metadata": {"name": "a"}, "spec": {"partitions": 3}} # für später` + "\n---\n" + b,
+		"bom.yaml":           "\ufeff" + both,
+		"bom-separator.yaml": "\ufeff" + "---\n" + both,
+		"bom-joined.yaml":    "\ufeff" + "---\n" + a + "\ufeff" + "---\n" + b,
+		"bom-behind.yaml":    "\ufeff" + a + "---\n" + "\ufeff" + b,
+		"bom-json.yaml":      "\ufeff" + `{"apiVersion": "kaas.io/v1alpha1", "kind": "KafkaTopic", "metadata": {"name": "a"}, "spec": {"partitions": 3}} # für später` + "\n---\n" + b,
 		"crlf.yaml":          crlf,
 		"cr.yaml":            strings.ReplaceAll(both, "\n", "\r"),
-		"utf16le.yaml":       inUTF16(binary.LittleEndian, byteOrderMark+crlf),
-		"utf16be.yaml":       inUTF16(binary.BigEndian, byteOrderMark+both),
+		"utf16le.yaml":       inUTF16(binary.LittleEndian, "\ufeff"+crlf),
+		"utf16be.yaml":       inUTF16(binary.BigEndian, "\ufeff"+both),
 		"directives.yaml":    "%YAML 1.1\n---\n" + a + "...\n%YAML 1.1\n---\n" + b,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestUnreadableDocumentIsNoDeletion(t *testing.T) {
 		"tab":          {changed("  partitions", "\tpartitions"), "indented with a tab"},
 		"quoted":       {changed("partitions: 1", `partitions: "1"`), "a number without quotes"},
 		"latin-1":      {changed("partitions: 1", "partitions: 1 # f\xfcr"), "is not UTF-8"},
-		"cut UTF-16":   {inUTF16(binary.LittleEndian, byteOrderMark+a+"---\n"+b)[:2*len(a)+3], "damaged UTF-16"},
+		"cut UTF-16":   {inUTF16(binary.LittleEndian, "\ufeff"+a+"---\n"+b)[:2*len(a)+3], "damaged UTF-16"},
 		"no mark":      {inUTF16(binary.LittleEndian, a+"---\n"+b), "without a byte order mark"},
 		"aliases":      {changed("partitions: 1", "x: &x [*x]"), "levels deep"},
 	} {

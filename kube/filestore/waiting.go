@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"kaas/internal/vfs"
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
@@ -101,7 +102,7 @@ func (s *Store) parseWithinRoom(path, text string) ([]parsedDocument, *waitingFi
 		waiting.documents, waiting.count = nil, 0
 	}
 	if errors.Is(err, errTooLarge) {
-		waiting.gap = gapOfUnparsed(decodedText(text), s.files[path])
+		waiting.gap = gapOfUnparsed(yamltext.Decoded(text), s.files[path])
 	}
 	return documents, waiting, err
 }

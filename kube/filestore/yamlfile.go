@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"kaas/internal/limits"
+	"kaas/kube/filestore/yamltext"
 )
 
 // hasManifestExtension accepts .yaml and .yml in any letter case.
@@ -26,9 +27,9 @@ type documentFilter struct {
 
 // reparse reads new content of a file. The file and the filter may be nil. One document that can't
 // be read makes the whole file unreadable. Segments whose text is unchanged are not parsed again,
-// so an edit of a large file costs little more than reading it.
-func (f *resourceFile) reparse(text string, filter *documentFilter) ([]parsedDocument, error) {
-	segments := splitDocuments(text)
+// so an edit of a large file costs little more than reading it. Neither are those of parsed.
+func (f *resourceFile) reparse(text string, filter *documentFilter, parsed ...parsedDocument) ([]parsedDocument, error) {
+	segments := yamltext.SplitDocuments(text)
 	if len(segments) > limits.ResourceFileDocuments {
 		return nil, fmt.Errorf("the file has more than %d documents; split it", limits.ResourceFileDocuments)
 	}
@@ -38,9 +39,12 @@ func (f *resourceFile) reparse(text string, filter *documentFilter) ([]parsedDoc
 			known[f.documents[i].sum] = &f.documents[i]
 		}
 	}
+	for i := range parsed {
+		known[parsed[i].sum] = &parsed[i]
+	}
 	documents := make([]parsedDocument, 0, min(len(known), len(segments)))
 	seen := make(map[resourceKey]int, len(segments))
-	var reader yamlReader
+	var reader yamltext.Reader
 	for i, segment := range segments {
 		var document parsedDocument
 		var skipped bool
@@ -54,10 +58,10 @@ func (f *resourceFile) reparse(text string, filter *documentFilter) ([]parsedDoc
 		switch {
 		case skipped:
 			continue
-		case same != nil && !(strings.Contains(segment, "&") && strings.Contains(segment, "*")):
+		case same != nil && (same.acls != nil || !strings.Contains(segment, "&") || !strings.Contains(segment, "*")):
 			document = *same
 		case err == nil:
-			document, err = reader.manifest(segment)
+			document, err = readManifest(&reader, segment)
 		}
 		if err != nil {
 			if len(segments) > 1 {

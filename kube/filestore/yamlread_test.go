@@ -7,11 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
-	sigsyaml "sigs.k8s.io/yaml"
-
-	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 )
 
@@ -46,12 +43,12 @@ func TestCostlyYAMLIsRefusedCheaply(t *testing.T) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		_, err := parseFile(c.text)
-		_, patchErr := patchDocument(c.text, []blockChange{{key: "status", replace: json.RawMessage(`{"a":1}`)}})
+		_, patchErr := yamltext.Patch(c.text, []yamltext.Change{{Key: "status", Replace: json.RawMessage(`{"a":1}`)}})
 		runtime.ReadMemStats(&after)
 		if err == nil || !strings.Contains(err.Error(), c.want) || len(err.Error()) > 500 {
 			t.Errorf("%s: %.600v, want %q", name, err, c.want)
 		}
-		if patchErr == nil && len(splitDocuments(c.text)) == 1 {
+		if patchErr == nil && len(yamltext.SplitDocuments(c.text)) == 1 {
 			t.Errorf("%s: it was patched", name)
 		}
 		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 96<<20 {
@@ -60,54 +57,11 @@ func TestCostlyYAMLIsRefusedCheaply(t *testing.T) {
 	}
 }
 
-// The estimate is all that bounds the parser's memory.
-func FuzzEstimateValues(f *testing.F) {
-	for _, seed := range []string{"a: {a,b,c,d,e,f,g}", "a: [a: b, a: b, a: b, a: b]", "a:\n- - - - - - b", "? ? ? ? ? ? a", "a: [[[[[[[]]]]]]]", `{"a:":1,"b:":{"c":[1]}}`, "a:\n-\u0085-\u0085-\u0085-\u0085-"} {
-		f.Add(seed)
-	}
-	var count func(*yaml.Node) int
-	count = func(node *yaml.Node) int {
-		n := 1
-		for _, child := range node.Content {
-			n += count(child)
-		}
-		return n
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		if root, err := new(yamlReader).parse(text); err == nil && root != nil && count(root) > 2*estimateValues(text)+1 {
-			t.Errorf("%q has %d nodes, estimated %d", text, count(root), estimateValues(text))
-		}
-	})
-}
-
-func TestUserWith100000ACLsIsWithinTheLimits(t *testing.T) {
-	t.Parallel()
-	const entry = "- {resource: {type: topic, name: a-1, patternType: prefix}, host: h, operations: [Read]}\n"
-	if values := 100_000 * estimateValues(entry); values > limits.YAMLFileValues {
-		t.Errorf("%d values", values)
-	}
-}
-
-// Scalars, keys and aliases mean what they mean to kubectl, which reads with this library.
-func TestValuesAreReadAsKubectlReadsThem(t *testing.T) {
-	t.Parallel()
-	values := strings.Fields(`y N yes Off on true True TRUE tRUE "yes" 'no' ~ null Null "" 0 -1 +1 007 0600 0o17 08 0x1F 0b11 1_000 1e3 6.048e+08 1.0 .5 -0.0 1.5e300
-		9223372036854775807 18446744073709551615 99999999999999999999 12:30 2026-01-31 2026-01-31T12:00:00Z "<&>" é = 1.2.3 [] {} [a,1,~] {1:2}`)
-	values = append(values, "", "!!str 5", "!!str yes", "!!int '5'", "!!float 5", "!!bool yes", "!!binary aGk=", "!custom 5", "|\n  yes\n", ">-\n  5\n",
-		"{1: a, yes: b, 0x10: c}", "{a: &x [1], b: *x}", "{a: &x {k: 1}, b: {<<: *x, l: 2}}", `{"<<": 1}`)
-	for _, value := range values {
-		text := "k: " + value + "\n"
-		want, wantErr := sigsyaml.YAMLToJSONStrict([]byte(text))
-		if got, err := manifestJSON(text); string(got) != string(want) || (err == nil) != (wantErr == nil) {
-			t.Errorf("%q is %s (%v), for kubectl %s (%v)", value, got, err, want, wantErr)
-		}
-	}
-}
-
 func TestAnchorsSurviveAChange(t *testing.T) {
 	t.Parallel()
 	text := documentOf(meta.KindTopic, "x: &d {retention.ms: 1, segment.ms: 2}\nspec:\n  config:\n    <<: *d\n    segment.ms: 3")
-	got, err := patchDocument(text, []blockChange{{key: "spec", merge: map[string]any{"config": map[string]any{"retention.ms": json.Number("4")}}}})
+	patched, err := yamltext.Patch(text, []yamltext.Change{{Key: "spec", Merge: map[string]any{"config": map[string]any{"retention.ms": json.Number("4")}}}})
+	got := patched.Text
 	if err != nil || got != text+"    retention.ms: 4\n" {
 		t.Fatalf("%v\n%s", err, got)
 	}

@@ -2,61 +2,10 @@ package filestore
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
+
+	"kaas/kube/filestore/yamltext"
 )
-
-// Golden cases: testdata/patch/*.txt holds a document, a line "--- status" or
-// "--- spec" with the change as JSON, and the expected text.
-func TestPatchDocument(t *testing.T) {
-	t.Parallel()
-	files, err := filepath.Glob("testdata/patch/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatal("no test data", err)
-	}
-	for _, file := range files {
-		t.Run(filepath.Base(file), func(t *testing.T) {
-			t.Parallel()
-			content, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			parts := strings.Split(string(content), "=====\n")
-			if len(parts) != 3 {
-				t.Fatalf("%d parts, want document, change and result", len(parts))
-			}
-			key, raw, _ := strings.Cut(strings.TrimSpace(parts[1]), " ")
-			change := blockChange{key: key}
-			if key == "status" {
-				change.replace = json.RawMessage(raw)
-			} else if err := decodeJSON([]byte(raw), &change.merge); err != nil {
-				t.Fatal(err)
-			}
-			got, err := patchDocument(parts[0], []blockChange{change})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got != parts[2] {
-				if os.Getenv("KAAS_GENERATE") != "" {
-					parts[2] = got
-					write(t, file, strings.Join(parts, "=====\n"))
-				}
-				t.Errorf("got:\n%s\nwant:\n%s", got, parts[2])
-			}
-		})
-	}
-}
-
-func TestSplitDocumentsJoinsAgain(t *testing.T) {
-	t.Parallel()
-	for _, text := range []string{"", "a: 1", "---\na: 1\n---\nb: 2", "# x\n---\n---\n\n--- # y\nz: 1\r\n---\r\n", "---x: 1\n----\n"} {
-		if got := strings.Join(splitDocuments(text), ""); got != text {
-			t.Errorf("%q became %q", text, got)
-		}
-	}
-}
 
 // Whatever the document, a patched one means what it must, and all lines of
 // other blocks are still there.
@@ -81,19 +30,20 @@ func FuzzPatchDocument(f *testing.F) {
 			return
 		}
 		status := json.RawMessage(`{"topicId":"x","conditions":[{"type":"Ready","message":"a: b # c"}]}`)
-		patched, err := patchDocument(text, []blockChange{
-			{key: "spec", merge: map[string]any{"config": map[string]any{"retention.ms": json.Number("7"), "no": "yes"}}},
-			{key: "status", replace: status},
+		document, err := yamltext.Patch(text, []yamltext.Change{
+			{Key: "spec", Merge: map[string]any{"config": map[string]any{"retention.ms": json.Number("7"), "no": "yes"}}},
+			{Key: "status", Replace: status},
 		})
 		if err != nil {
 			return // too odd, and said so
 		}
+		patched := document.Text
 		after, err := manifestTree(patched)
 		if err != nil {
 			t.Fatalf("%q became what can't be read: %v\n%s", text, err, patched)
 		}
-		spec := treeAt(after, "spec", "config")
-		if treeAt(after, "status")["topicId"] != "x" || spec["retention.ms"] != json.Number("7") || spec["no"] != "yes" {
+		spec := yamltext.TreeAt(after, "spec", "config")
+		if yamltext.TreeAt(after, "status")["topicId"] != "x" || spec["retention.ms"] != json.Number("7") || spec["no"] != "yes" {
 			t.Fatalf("%q became\n%s", text, patched)
 		}
 		for key := range before {
@@ -102,4 +52,9 @@ func FuzzPatchDocument(f *testing.F) {
 			}
 		}
 	})
+}
+
+func manifestTree(text string) (map[string]any, error) {
+	document, err := new(yamltext.Reader).Read(text)
+	return document.Tree, err
 }

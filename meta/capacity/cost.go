@@ -101,9 +101,10 @@ func Of(object meta.Object) Demand {
 	return d
 }
 
-// countACLs need not parse, because the text is canonical JSON.
+// countACLs need not parse, because the text is canonical JSON. It searches for the end of the
+// key "resource", which is several times as fast as a pattern that begins with a quote.
 func countACLs(user *meta.KafkaUser) int64 {
-	return int64(strings.Count(string(user.Spec.Authorization), `"resource":`))
+	return int64(strings.Count(string(user.Spec.Authorization), `urce":`))
 }
 
 // content is the part of a resource whose size its author chooses.

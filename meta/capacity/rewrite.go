@@ -6,8 +6,8 @@ import (
 	"kaas/meta"
 )
 
-// Each change of a user parses and writes its whole manifest. The YAML library needs this much
-// for that, for a moment.
+// A change of a user may have to parse and encode its whole manifest. The YAML library needs this
+// much for that, for a moment.
 const (
 	rewriteACLBytes   = 12 << 10
 	rewriteTextCopies = 12

@@ -78,7 +78,7 @@ func (p *Plan) AddACLs(bindings []auth.Binding) (users int, err error) {
 		return 0, errors.New(strings.Join(refusals, "; "))
 	}
 	for name, own := range byUser {
-		if _, err := auth.AddBindings(p.User(name), own); err != nil {
+		if _, err := auth.AddBindings(p.User(name), nil, own); err != nil {
 			return 0, fmt.Errorf("user %q: %w", name, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package filestore
+package yamltext
 
 import (
 	"encoding/json"
@@ -16,12 +16,15 @@ import (
 	"kaas/meta"
 )
 
-// A file is split into segments, one per document, each beginning with its own
+// SplitDocuments cuts a file into segments, one per document, each beginning with its own
 // "---" line if it has one, or with the directive (%YAML) before that. Joined they
-// are decodedText of the file again, byte by byte. Beyond limits.ResourceFileDocuments the
+// are Decoded of the file again, byte by byte. Beyond limits.ResourceFileDocuments the
 // rest of the file is one segment.
-func splitDocuments(content string) []string {
-	content = decodedText(content)
+func SplitDocuments(content string) []string {
+	content = Decoded(content)
+	if !strings.Contains(content, "---") && !strings.Contains(content, "%YAML ") {
+		return []string{content} // ten times as fast as a look at each line
+	}
 	var segments []string
 	start, at, afterDirective := 0, 0, false
 	for line := range strings.Lines(content) {
@@ -41,111 +44,115 @@ func isSeparator(line string) bool {
 	return ok && (rest == "" || strings.ContainsRune(" \t\r\n", rune(rest[0])))
 }
 
-// blockChange is what happens to one top-level block of a document.
-type blockChange struct {
-	key string
-	// replace is the block's new value as JSON, in order; else merge is a merge
+// Change is what happens to one top-level block of a document.
+type Change struct {
+	Key string
+	// Replace is the block's new value as JSON, in order; else Merge is a merge
 	// patch for it.
-	replace json.RawMessage
-	merge   map[string]any
+	Replace json.RawMessage
+	Merge   map[string]any
 }
 
-// patchDocument changes top-level blocks of a document and keeps all other text
+// Patch changes top-level blocks of a document and keeps all other text
 // as it is. Inside a merged block comments and order are kept, spacing may
 // change. The result is parsed and compared with what it must mean; a document
 // too odd for the textual way is written anew, and an error says that neither
 // way reached the meaning.
-func patchDocument(text string, changes []blockChange) (string, error) {
+func Patch(text string, changes []Change) (Document, error) {
 	// The parser's columns do not count a byte order mark.
 	if rest, ok := strings.CutPrefix(text, byteOrderMark); ok {
-		patched, err := patchDocument(strings.TrimLeft(rest, byteOrderMark), changes)
-		return byteOrderMark + patched, err
+		patched, err := Patch(strings.TrimLeft(rest, byteOrderMark), changes)
+		patched.Text = byteOrderMark + patched.Text
+		return patched, err
+	}
+	before, err := new(Reader).Read(text)
+	if err != nil {
+		return Document{}, err
 	}
 	changes = slices.Clone(changes)
-	want, err := wantedBlocks(text, changes)
+	want, err := wantedBlocks(before.Tree, changes)
 	if err != nil {
-		return "", err
+		return Document{}, err
+	}
+	root, closed := before.root, closeLastScalar(text)
+	if closed != text {
+		root = nil
 	}
 	defer takeTurn(max(len(text), len(want["spec"])))()
-	means := func(patched string) bool {
-		raw, err := manifestJSON(patched)
-		if err != nil {
-			return false
+	patched, err := patchBlocks(closed, root, changes)
+	if err == nil {
+		if after, ok := readAs(patched, want); ok {
+			return after, nil
 		}
-		got, err := blocksOf(raw)
-		return err == nil && maps.EqualFunc(got, want, func(a, b json.RawMessage) bool { return string(a) == string(b) })
-	}
-	patched, err := patchBlocks(closeLastScalar(text), changes)
-	if err == nil && means(patched) {
-		return patched, nil
 	}
 	patched, rewriteErr := rewriteDocument(text, changes)
 	if rewriteErr != nil {
-		return "", errors.Join(err, rewriteErr)
+		return Document{}, errors.Join(err, rewriteErr)
 	}
-	if means(patched) {
-		return patched, nil
+	if after, ok := readAs(patched, want); ok {
+		return after, nil
 	}
-	return "", fmt.Errorf("the file's YAML can't be changed automatically (anchors or merge keys?); edit it by hand: %w", meta.ErrInvalid)
+	return Document{}, fmt.Errorf("the file's YAML can't be changed automatically (anchors or merge keys?); edit it by hand: %w", meta.ErrInvalid)
+}
+
+// readAs parses a document and reports whether it has the wanted blocks.
+func readAs(text string, want map[string]string) (Document, bool) {
+	document, err := new(Reader).Read(text)
+	if err != nil || document.Tree == nil {
+		return document, false
+	}
+	got, err := blocksOf(document.Tree)
+	return document, err == nil && maps.Equal(got, want)
 }
 
 // wantedBlocks is what the document must mean when it is changed, as text: trees of a
-// large one, several at a time, would take a hundred times its size. It gives the changes
-// the document's letter case.
-func wantedBlocks(text string, changes []blockChange) (map[string]json.RawMessage, error) {
-	tree, err := manifestTree(text)
-	if err != nil {
-		return nil, err
-	}
+// large one, several at a time, would take a hundred times its size. It changes the tree, and
+// gives the changes the document's letter case.
+func wantedBlocks(tree map[string]any, changes []Change) (map[string]string, error) {
 	if tree == nil {
 		return nil, errors.New("a resource must be a mapping")
 	}
-	_, kind := typeOf(tree)
+	_, kind := TypeOf(tree)
 	for i := range changes {
 		change := &changes[i]
-		known := meta.ManifestFields(kind)[change.key]
-		change.key = spellingIn(tree, change.key)
-		change.merge = respell(change.merge, treeAt(tree, change.key), known)
-		if change.replace != nil {
+		known := meta.ManifestFields(kind)[change.Key]
+		change.Key = SpellingIn(tree, change.Key)
+		change.Merge = respell(change.Merge, TreeAt(tree, change.Key), known)
+		if change.Replace != nil {
 			var value any
-			if err := decodeJSON(change.replace, &value); err != nil {
+			if err := DecodeJSON(change.Replace, &value); err != nil {
 				return nil, err
 			}
-			tree[change.key] = value
+			tree[change.Key] = value
 			continue
 		}
-		tree[change.key] = mergePatch(tree[change.key], mapOf(change.merge))
+		tree[change.Key] = MergePatch(tree[change.Key], mapOf(change.Merge))
 	}
-	raw, err := json.Marshal(tree)
-	if err != nil {
-		return nil, err
-	}
-	return blocksOf(raw)
+	return blocksOf(tree)
 }
 
-// blocksOf takes a document with sorted keys apart. Absent and empty mappings of the
-// top level mean the same.
-func blocksOf(raw json.RawMessage) (map[string]json.RawMessage, error) {
-	var blocks map[string]json.RawMessage
-	if err := json.Unmarshal(raw, &blocks); err != nil {
-		return nil, err
+// blocksOf returns the JSON of each top-level block. Absent and empty mappings mean the same.
+func blocksOf(tree map[string]any) (map[string]string, error) {
+	blocks := make(map[string]string, len(tree))
+	for key, value := range tree {
+		raw, err := json.Marshal(value)
+		if err != nil {
+			return nil, err
+		}
+		if block := string(raw); block != "null" && block != "{}" {
+			blocks[key] = block
+		}
 	}
-	maps.DeleteFunc(blocks, func(_ string, value json.RawMessage) bool { return string(value) == "null" || string(value) == "{}" })
 	return blocks, nil
 }
 
-func mapOf(patch map[string]any) any {
-	if patch == nil {
-		return map[string]any{}
-	}
-	return patch
-}
-
-func patchBlocks(text string, changes []blockChange) (string, error) {
+// patchBlocks changes root, which is that of the text or nil.
+func patchBlocks(text string, root *yaml.Node, changes []Change) (_ string, err error) {
 	for _, change := range changes {
-		root, err := parseRoot(text)
-		if err != nil {
-			return "", err
+		if root == nil {
+			if root, err = parseRoot(text); err != nil {
+				return "", err
+			}
 		}
 		if root.Style&yaml.FlowStyle != 0 {
 			text, err = patchFlow(text, root, change)
@@ -155,8 +162,16 @@ func patchBlocks(text string, changes []blockChange) (string, error) {
 		if err != nil {
 			return "", err
 		}
+		root = nil
 	}
 	return text, nil
+}
+
+func mapOf(patch map[string]any) any {
+	if patch == nil {
+		return map[string]any{}
+	}
+	return patch
 }
 
 // closeLastScalar prepares a document that ends inside a block scalar, without a final newline. The
@@ -185,7 +200,7 @@ func closeLastScalar(text string) string {
 }
 
 func parseRoot(text string) (*yaml.Node, error) {
-	root, err := new(yamlReader).parse(text)
+	root, err := new(Reader).parse(text)
 	if err == nil && root == nil {
 		err = errors.New("a resource must be a mapping")
 	}
@@ -202,9 +217,9 @@ func findPair(mapping *yaml.Node, key string) int {
 	return -1
 }
 
-func changedValue(old *yaml.Node, change blockChange) (*yaml.Node, error) {
-	if change.replace != nil {
-		return nodeFromJSON(change.replace)
+func changedValue(old *yaml.Node, change Change) (*yaml.Node, error) {
+	if change.Replace != nil {
+		return nodeFromJSON(change.Replace)
 	}
 	if old == nil || old.Kind != yaml.MappingNode {
 		if old != nil && old.Kind == yaml.AliasNode {
@@ -212,7 +227,7 @@ func changedValue(old *yaml.Node, change blockChange) (*yaml.Node, error) {
 		}
 		old = &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map"}
 	}
-	return old, mergeNode(old, change.merge)
+	return old, mergeNode(old, change.Merge)
 }
 
 // mergeNode applies a merge patch to a mapping in place.
@@ -238,7 +253,7 @@ func mergeNode(mapping *yaml.Node, patch map[string]any) error {
 			}
 			continue
 		}
-		raw, err := json.Marshal(mergePatch(nil, value))
+		raw, err := json.Marshal(MergePatch(nil, value))
 		if err != nil {
 			return err
 		}
@@ -263,10 +278,10 @@ func mergeNode(mapping *yaml.Node, patch map[string]any) error {
 }
 
 // patchBlock replaces the lines of one top-level block, or adds it at the end.
-func patchBlock(text string, root *yaml.Node, change blockChange) (string, error) {
-	at := findPair(root, change.key)
+func patchBlock(text string, root *yaml.Node, change Change) (string, error) {
+	at := findPair(root, change.Key)
 	var old *yaml.Node
-	keyNode := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: change.key}
+	keyNode := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: change.Key}
 	if at >= 0 {
 		old = root.Content[at+1]
 		// Comments before and after stay in the text; only the one on the
@@ -373,23 +388,23 @@ func endOfContent(lines []string) int {
 
 // patchFlow changes a document whose root is in flow style, which JSON is: the
 // value of the key is replaced by JSON text, or added as the last one.
-func patchFlow(text string, root *yaml.Node, change blockChange) (string, error) {
-	at := findPair(root, change.key)
+func patchFlow(text string, root *yaml.Node, change Change) (string, error) {
+	at := findPair(root, change.Key)
 	var old *yaml.Node
 	if at >= 0 {
 		old = root.Content[at+1]
 	}
-	raw := []byte(change.replace)
+	raw := []byte(change.Replace)
 	if raw == nil {
 		tree := any(map[string]any{})
 		if old != nil {
 			var err error
-			if tree, err = new(yamlReader).value(old); err != nil {
+			if tree, err = new(Reader).value(old); err != nil {
 				return "", err
 			}
 		}
 		var err error
-		if raw, err = json.Marshal(mergePatch(tree, mapOf(change.merge))); err != nil {
+		if raw, err = json.Marshal(MergePatch(tree, mapOf(change.Merge))); err != nil {
 			return "", err
 		}
 	}
@@ -412,7 +427,7 @@ func patchFlow(text string, root *yaml.Node, change blockChange) (string, error)
 		comma = ""
 	}
 	cut := start + len(before)
-	return text[:cut] + comma + " " + `"` + change.key + `": ` + string(raw) + text[cut:], nil
+	return text[:cut] + comma + " " + `"` + change.Key + `": ` + string(raw) + text[cut:], nil
 }
 
 // offsetOf is the byte offset of a node: Line and Column count from 1, Column in
@@ -490,13 +505,13 @@ func quoteEnd(text string, start int) int {
 
 // rewriteDocument is the way out for documents that can't be changed by lines:
 // all of it is encoded anew, with its comments.
-func rewriteDocument(text string, changes []blockChange) (string, error) {
+func rewriteDocument(text string, changes []Change) (string, error) {
 	root, err := parseRoot(text)
 	if err != nil {
 		return "", err
 	}
 	for _, change := range changes {
-		at := findPair(root, change.key)
+		at := findPair(root, change.Key)
 		var old *yaml.Node
 		if at >= 0 {
 			old = root.Content[at+1]
@@ -509,7 +524,7 @@ func rewriteDocument(text string, changes []blockChange) (string, error) {
 			root.Content[at+1] = value
 			continue
 		}
-		root.Content = append(root.Content, stringNode(change.key), value)
+		root.Content = append(root.Content, stringNode(change.Key), value)
 	}
 	body, err := encodeNode(root, 2)
 	if err != nil {

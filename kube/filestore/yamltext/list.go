@@ -1,4 +1,4 @@
-package filestore
+package yamltext
 
 import (
 	"encoding/json"
@@ -66,10 +66,10 @@ func changedItem(left *[]listItem, item any) (*yaml.Node, error) {
 	if after, ok := item.(map[string]any); ok {
 		for i := range (*left)[:min(len(*left), mostCompared)] {
 			candidate := &(*left)[i]
-			if candidate.node.Kind != yaml.MappingNode || candidate.tree == nil && decodeJSON(candidate.raw, &candidate.tree) != nil {
+			if candidate.node.Kind != yaml.MappingNode || candidate.tree == nil && DecodeJSON(candidate.raw, &candidate.tree) != nil {
 				continue
 			}
-			if patch := diffPatch(candidate.tree, after); len(patch) == 1 {
+			if patch := DiffPatch(candidate.tree, after); len(patch) == 1 {
 				node := candidate.node
 				*left = slices.Delete(*left, i, i+1)
 				return node, mergeNode(node, patch)

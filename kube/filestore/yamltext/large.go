@@ -1,4 +1,4 @@
-package filestore
+package yamltext
 
 // largeDocumentBytes is the size from which documents are encoded one at a time. The YAML library
 // takes a hundred times a document's size for that.

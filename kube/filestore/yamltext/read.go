@@ -1,4 +1,4 @@
-package filestore
+package yamltext
 
 import (
 	"encoding/json"
@@ -19,21 +19,22 @@ import (
 
 // All YAML is read here, in two steps that are each bounded. The library parses a document
 // into nodes and leaves aliases unexpanded; the number of nodes is estimated from the text
-// and checked first. Then a yamlReader turns the nodes into JSON values and pays for every
+// and checked first. Then a Reader turns the nodes into JSON values and pays for every
 // alias from a budget. The library's own decoding of mappings is not used: it does not limit
 // the bytes that aliases expand to, and its search for duplicate keys is quadratic.
 
-// yamlReader reads the documents of one file. Its zero value has the whole budget.
-type yamlReader struct {
+// Reader reads the documents of one file. Its zero value has the whole budget.
+type Reader struct {
 	values     int // estimated, of all documents so far
 	aliasBytes int
-	lists      bool // a document may be a List, and so as large as a file
+	// Lists says that a document may be a List, and so as large as a file.
+	Lists bool
 }
 
 // parse returns the root node of a document; nil for an empty one.
-func (r *yamlReader) parse(text string) (*yaml.Node, error) {
-	values := estimateValues(text)
-	if values > limits.YAMLDocumentValues && !r.lists && !strings.Contains(text, "KafkaUser") {
+func (r *Reader) parse(text string) (*yaml.Node, error) {
+	values := EstimateValues(text)
+	if values > limits.YAMLDocumentValues && !r.Lists && !strings.Contains(text, "KafkaUser") {
 		return nil, fmt.Errorf("YAML: about %d keys and values, and a document may have %d; split it, or move it out of the resources directory", values, limits.YAMLDocumentValues)
 	}
 	if r.values += values; r.values > limits.YAMLFileValues {
@@ -92,9 +93,9 @@ func hasTagDirective(text string) bool {
 	}
 }
 
-// estimateValues counts the punctuation that can introduce a node or a comment. The parser
+// EstimateValues counts the punctuation that can introduce a node or a comment. The parser
 // makes at most half as many nodes again. Punctuation within strings counts too.
-func estimateValues(text string) int {
+func EstimateValues(text string) int {
 	count, pairCounted, commentCounted := 0, false, false
 	for i := range len(text) {
 		if text[i] < ' ' || text[i] >= utf8.RuneSelf { // it may be a line break
@@ -127,7 +128,7 @@ func estimateValues(text string) int {
 
 // syntaxError adds the likely cause where the parser's message does not give it.
 func syntaxError(text string, err error) error {
-	message := clip(strings.TrimPrefix(err.Error(), "yaml: "), 2*reportedNameBytes)
+	message := Clip(strings.TrimPrefix(err.Error(), "yaml: "), 2*ReportedNameBytes)
 	if strings.Contains(message, "unknown anchor") { // its name may be a password
 		return errors.New("YAML: an alias has no anchor; quote values that begin with *")
 	}
@@ -147,16 +148,19 @@ func syntaxError(text string, err error) error {
 	return errors.New("YAML: " + message)
 }
 
-// clip shortens text from a file for a message.
-func clip(text string, maxBytes int) string {
+// ReportedNameBytes is the length at which a name from a file is cut in a message.
+const ReportedNameBytes = 100
+
+// Clip shortens text from a file for a message.
+func Clip(text string, maxBytes int) string {
 	if len(text) <= maxBytes {
 		return text
 	}
 	return strings.ToValidUTF8(text[:maxBytes], "") + "..."
 }
 
-// firstWord cuts off what a slip may have joined to a name, as in password:value or by an indented line.
-func firstWord(name string) string {
+// FirstWord cuts off what a slip may have joined to a name, as in password:value or by an indented line.
+func FirstWord(name string) string {
 	if end := strings.IndexAny(name, ":= \n"); end >= 0 {
 		return name[:end+1] + "..."
 	}
@@ -164,9 +168,9 @@ func firstWord(name string) string {
 }
 
 // value returns a node as JSON values. Nothing in the result is shared.
-func (r *yamlReader) value(node *yaml.Node) (any, error) { return r.convert(node, 0, false) }
+func (r *Reader) value(node *yaml.Node) (any, error) { return r.convert(node, 0, false) }
 
-func (r *yamlReader) convert(node *yaml.Node, depth int, aliased bool) (any, error) {
+func (r *Reader) convert(node *yaml.Node, depth int, aliased bool) (any, error) {
 	if depth > limits.YAMLDepth {
 		return nil, fmt.Errorf("YAML: line %d: nested more than %d levels deep, or an anchor contains itself", node.Line, limits.YAMLDepth)
 	}
@@ -195,7 +199,7 @@ func (r *yamlReader) convert(node *yaml.Node, depth int, aliased bool) (any, err
 
 // mapping applies merge keys (<<) as YAML defines them: the mapping's own keys win, then
 // those of the first merged mapping.
-func (r *yamlReader) mapping(node *yaml.Node, depth int, aliased bool) (map[string]any, error) {
+func (r *Reader) mapping(node *yaml.Node, depth int, aliased bool) (map[string]any, error) {
 	out := make(map[string]any, len(node.Content)/2)
 	var merged []any
 	for i := 0; i+1 < len(node.Content); i += 2 {
@@ -217,7 +221,7 @@ func (r *yamlReader) mapping(node *yaml.Node, depth int, aliased bool) (map[stri
 			return nil, err
 		}
 		if _, twice := out[key]; twice {
-			return nil, fmt.Errorf("YAML: line %d: key %q is given twice; remove one, or put a line --- between two documents", keyNode.Line, clip(firstWord(key), reportedNameBytes))
+			return nil, fmt.Errorf("YAML: line %d: key %q is given twice; remove one, or put a line --- between two documents", keyNode.Line, Clip(FirstWord(key), ReportedNameBytes))
 		}
 		out[key] = value
 	}
@@ -239,15 +243,15 @@ func isMergeKey(node *yaml.Node) bool {
 	return node.Kind == yaml.ScalarNode && node.Value == "<<" && node.ShortTag() == "!!merge"
 }
 
-func (r *yamlReader) key(node *yaml.Node, depth int, aliased bool) (string, error) {
+func (r *Reader) key(node *yaml.Node, depth int, aliased bool) (string, error) {
 	value, err := r.convert(node, depth, aliased)
 	switch key := value.(type) {
 	case string:
 		return key, err
 	case bool, json.Number:
 		return fmt.Sprint(key), err
-	case ambiguousNumber:
-		return key.value.String(), err
+	case AmbiguousNumber:
+		return key.Value.String(), err
 	}
 	if err == nil {
 		err = fmt.Errorf("YAML: line %d: a key must be text; if this is a template, render it first", node.Line)
@@ -272,7 +276,7 @@ func scalarValue(node *yaml.Node) (any, error) {
 	}
 	var value any
 	if err := node.Decode(&value); err != nil {
-		return nil, fmt.Errorf("YAML: line %d: the value is not a %s", node.Line, clip(tag, reportedNameBytes))
+		return nil, fmt.Errorf("YAML: line %d: the value is not a %s", node.Line, Clip(tag, ReportedNameBytes))
 	}
 	switch v := value.(type) {
 	case time.Time:
@@ -287,20 +291,20 @@ func scalarValue(node *yaml.Node) (any, error) {
 	}
 	text, err := json.Marshal(value)
 	if number := json.Number(text); err == nil && isAmbiguous(node.Value, number) {
-		return ambiguousNumber{node.Value, number}, nil
+		return AmbiguousNumber{node.Value, number}, nil
 	}
 	return json.Number(text), err
 }
 
-// ambiguousNumber is a number that YAML reads as less than its author may think: 0600000
+// AmbiguousNumber is a number that YAML reads as less than its author may think: 0600000
 // is octal, and 600.000 is 600.
-type ambiguousNumber struct {
-	written string
-	value   json.Number
+type AmbiguousNumber struct {
+	Written string
+	Value   json.Number
 }
 
 // MarshalJSON implements json.Marshaler.
-func (n ambiguousNumber) MarshalJSON() ([]byte, error) { return []byte(n.value), nil }
+func (n AmbiguousNumber) MarshalJSON() ([]byte, error) { return []byte(n.Value), nil }
 
 var ambiguousSpelling = regexp.MustCompile(`^(0[0-7_]+|[1-9][0-9]{0,2}\.000)$`)
 
@@ -312,19 +316,9 @@ func isAmbiguous(written string, value json.Number) bool {
 	return err == nil && (n > 7 || n > 1 && written[0] != '0') // 07 is 7 either way, and 1.000 may be a ratio
 }
 
-// tree returns a document as JSON values together with its root node; nil for an empty one.
-func (r *yamlReader) tree(text string) (map[string]any, *yaml.Node, error) {
-	root, err := r.parse(text)
-	if err != nil || root == nil {
-		return nil, nil, err
-	}
-	tree, err := r.mapping(root, 0, false)
-	return tree, root, err
-}
-
 // nodeJSON is the JSON text of a node of a document that was read before.
 func nodeJSON(node *yaml.Node) (json.RawMessage, error) {
-	value, err := new(yamlReader).value(node)
+	value, err := new(Reader).value(node)
 	if err != nil {
 		return nil, err
 	}
