@@ -89,7 +89,7 @@ func (s *Store) Purge(topic string, topicID [16]byte, partition int32) error {
 	defer done()
 	s.notePurged(topicID)
 	if p := s.Get(topic, partition); p != nil && p.TopicID == topicID {
-		if err := s.remove(p); err != nil {
+		if err := s.remove(p)[0]; err != nil {
 			return err
 		}
 	}

@@ -46,15 +46,21 @@ func (p *Partition) enlist() {
 	}
 }
 
-// delist records durably that a partition is deleted or set aside, so that nobody misses it. Call it when
-// the partition is out of the map and before its directory is renamed.
-func (s *Store) delist(key checkpoint.Key) {
+// delist records durably that partitions are deleted or set aside, so that nobody misses them. Call it when
+// they are out of the map and before their directories are renamed.
+func (s *Store) delist(keys ...checkpoint.Key) {
 	for _, d := range s.dirs {
-		if _, listed := d.Listed(key); !listed {
+		var listed []checkpoint.Key
+		for _, key := range keys {
+			if _, ok := d.Listed(key); ok {
+				listed = append(listed, key)
+			}
+		}
+		if len(listed) == 0 {
 			continue
 		}
 		d.checkpointMu.Lock()
-		err := d.Delist(key)
+		err := d.Delist(listed...)
 		d.checkpointMu.Unlock()
 		if err == nil {
 			err = d.SyncInventory()
@@ -65,7 +71,8 @@ func (s *Store) delist(key checkpoint.Key) {
 			d.checkpointMu.Unlock()
 		}
 		if err != nil {
-			s.logger.Warn("cannot remove a partition from the list of partitions; retrying at the next checkpoint", "dir", d.path, "topic", key.Topic, "partition", key.Partition, "error", err)
+			s.logger.Warn("cannot remove a partition from the list of partitions; retrying at the next checkpoint",
+				"dir", d.path, "topic", listed[0].Topic, "partition", listed[0].Partition, "partitions", len(listed), "error", err)
 		}
 	}
 }

@@ -469,68 +469,6 @@ func (s *Store) placement(key checkpoint.Key, wanted *logDir) (best *logDir, sta
 	return best, best.stale[key]
 }
 
-// Delete closes the partition, renames its directory to <topic>-<partition>.<hex>-delete in one step and removes it later.
-func (s *Store) Delete(topic string, partition int32) error {
-	defer contain.Fatal()
-	key := checkpoint.Key{Topic: topic, Partition: partition}
-	done, err := s.exclusive(key)
-	if err != nil {
-		return err
-	}
-	defer done()
-	s.known.Forget(key)
-	p := s.Get(topic, partition)
-	if p == nil {
-		s.delist(key)
-		return nil
-	}
-	s.notePurged(p.TopicID)
-	return s.remove(p)
-}
-
-// remove deletes an open partition. Caller: exclusive.
-func (s *Store) remove(p *Partition) error {
-	s.deleting.Store(p, renameDirectory)
-	aside, err := s.setAside(p, layout.DeleteDirSuffix)
-	if err != nil {
-		return err
-	}
-	s.janitor.Remove(aside)
-	if err := s.finishDeletion(p); err != nil { // FinishDeletions tries again before the id returns
-		s.logger.Warn("the commit journal still has records of a deleted partition", "error", err)
-	}
-	return nil
-}
-
-// setAside closes p and renames its directory durably. When the rename fails the partition stays closed, and the
-// directory is found again at the next start.
-func (s *Store) setAside(p *Partition, suffix string) (aside string, err error) {
-	s.withdraw(p)
-	edit := p.BeginEditAnyway() // nothing may go on to rename files at this path: the next partition of the name gets it
-	defer edit.End()
-	aside = filepath.Join(p.logDir().path, layout.AsideDir(p.Topic, p.ID, checkpoint.RandomUUID(), suffix))
-	if err := s.fs.Rename(p.Path(), aside); err != nil {
-		return "", p.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
-	}
-	if err := p.logDir().Sync(); err != nil {
-		return "", p.Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
-	}
-	return aside, nil
-}
-
-// withdraw takes p out of the store and closes it, before its directory is renamed.
-func (s *Store) withdraw(p *Partition) {
-	s.mover.Cancel(&p.Log)
-	s.mu.Lock()
-	s.publish(p.Key(), nil)
-	p.logDir().stale[p.Key()] = true
-	s.mu.Unlock()
-	p.Close()
-	s.delist(p.Key())
-	s.mover.Cancel(&p.Log)
-	s.compactor.Interrupt(&p.Compaction)
-}
-
 // Stray renames directories that keep does not claim to *-stray; they are kept, not served until Ensure asks for their topic
 // id, and logged.
 func (s *Store) Stray(keep func(topic string, partition int32, id [16]byte) bool) error {

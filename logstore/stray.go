@@ -34,7 +34,8 @@ func (s *Store) setStray(p *Partition) (aside string, err error) {
 	if err != nil { // a full disk must not keep a topic out of the trash
 		s.logger.Warn("cannot record the end of a partition that is set aside: damage to its last batch would pass for an unfinished write", "dir", p.Path(), "error", err)
 	}
-	if aside, err = s.setAside(p, layout.StrayDirSuffix); err == nil {
+	asides, errs := s.setAside(layout.StrayDirSuffix, p)
+	if aside, err = asides[0], errs[0]; err == nil {
 		s.strays.Add(p.logDir().Dir, filepath.Base(aside))
 	}
 	return aside, err
@@ -143,7 +144,7 @@ func (s *Store) removeIfEmpty(p *Partition, topicID [16]byte) (went bool, err er
 	if len(found) == 0 {
 		return false, nil
 	}
-	err = s.remove(p)
+	err = s.remove(p)[0]
 	return err == nil, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"kaas/cluster/trash"
 	"kaas/internal/limits"
 	"kaas/internal/parallel"
+	"kaas/logstore/checkpoint"
 	"kaas/meta"
 	"kaas/meta/watch"
 	"kaas/obs"
@@ -128,9 +129,9 @@ func (o *Observer) listLocally(t *served.Topic) *meta.Topic {
 	return listed
 }
 
-// deleteLogs deletes the logs of the topics with that fate, several at a time.
+// deleteLogs deletes the logs of the topics with that fate.
 func (s *standalone) deleteLogs(removed []removedTopic) {
-	group := parallel.NewGroup(limits.ObserverEnsureWorkers)
+	var keys []checkpoint.Key
 	for _, t := range removed {
 		if t.fate != deleteLogs {
 			continue
@@ -140,13 +141,11 @@ func (s *standalone) deleteLogs(removed []removedTopic) {
 			if log := s.Store.Get(t.Name, index); log != nil && log.TopicID != t.ID {
 				continue
 			}
-			group.Go(func() {
-				if err := s.Store.Delete(t.Name, index); err != nil {
-					s.Logger.Error("a deleted topic's partition could not be removed from disk; "+
-						"remove the directory by hand", "topic", t.Name, "partition", index, "error", err)
-				}
-			})
+			keys = append(keys, checkpoint.Key{Topic: t.Name, Partition: index})
 		}
 	}
-	group.Wait()
+	for key, err := range s.Store.DeleteAll(keys) {
+		s.Logger.Error("a deleted topic's partition could not be removed from disk; "+
+			"remove the directory by hand", "topic", key.Topic, "partition", key.Partition, "error", err)
+	}
 }

@@ -111,12 +111,23 @@ func (d *Dir) Inventory() map[checkpoint.Key]Listed {
 }
 
 // Enlist appends a partition's line. The caller excludes other writers of the file.
-func (d *Dir) Enlist(key checkpoint.Key, l Listed) error {
+func (d *Dir) Enlist(key checkpoint.Key, l Listed) error { return d.appendLines(l, key) }
+
+// Delist appends the lines that say that partitions have left the directory. The caller excludes other writers of the file.
+func (d *Dir) Delist(keys ...checkpoint.Key) error {
+	return d.appendLines(Listed{EndOffset: removed}, keys...)
+}
+
+func (d *Dir) appendLines(l Listed, keys ...checkpoint.Key) error {
+	text := []byte("\n") // a crash may have torn the line before these
 	d.inventory.mu.Lock()
-	if l.EndOffset == removed {
-		delete(d.inventory.entries, key)
-	} else {
-		d.inventory.entries[key] = l
+	for _, key := range keys {
+		text = appendListed(text, key, l)
+		if l.EndOffset == removed {
+			delete(d.inventory.entries, key)
+		} else {
+			d.inventory.entries[key] = l
+		}
 	}
 	d.inventory.mu.Unlock()
 	f, err := d.fs.OpenFile(filepath.Join(d.Path, layout.InventoryName), vfs.Create)
@@ -125,13 +136,10 @@ func (d *Dir) Enlist(key checkpoint.Key, l Listed) error {
 	}
 	size, err := f.Size()
 	if err == nil {
-		_, err = f.WriteAt(appendListed([]byte("\n"), key, l), size) // a crash may have torn the line before it
+		_, err = f.WriteAt(text, size)
 	}
 	return errors.Join(err, f.Close())
 }
-
-// Delist appends the line that says that a partition has left the directory. The caller excludes other writers of the file.
-func (d *Dir) Delist(key checkpoint.Key) error { return d.Enlist(key, Listed{EndOffset: removed}) }
 
 // SyncInventory makes the appended lines durable. Calls at the same time share one sync. After an
 // error it may fail until WriteInventory has replaced the file.
