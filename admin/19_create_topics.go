@@ -167,7 +167,7 @@ func (a *Admin) checkNewTopics(r *codec.Request, request *kmsg.CreateTopicsReque
 	}
 	all := a.visible(r, auth.OperationCreate, auth.ResourceCluster, auth.ClusterName)
 	image := a.Images.Load()
-	names := &takenNames{image: image}
+	names := &takenNames{image: image, folded: map[string]string{}}
 	var sum int64
 	for _, topic := range topics {
 		name := topic.request.Topic
@@ -194,10 +194,7 @@ func (a *Admin) checkNewTopics(r *codec.Request, request *kmsg.CreateTopicsReque
 
 // boundPartitions refuses what one request or this broker can't hold.
 func (a *Admin) boundPartitions(image *meta.Image, topics []*newTopic, sum int64) {
-	var have int64
-	for _, topic := range image.Topics() {
-		have += int64(len(topic.Partitions))
-	}
+	have := int64(image.PartitionCount())
 	for _, topic := range topics {
 		switch {
 		case topic.failure != nil:

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -45,17 +46,27 @@ func refuseDescribeConfigs(request *kmsg.DescribeConfigsRequest, response *kmsg.
 
 func (a *Admin) describeConfigs(r *codec.Request, request *kmsg.DescribeConfigsRequest) {
 	response := request.ResponseKind().(*kmsg.DescribeConfigsResponse)
-	shared := map[string][]kmsg.DescribeConfigsResponseResourceConfig{}
+	shared := map[string]sharedConfigs{}
 	for i := 0; i < len(request.Resources) && !r.AnswerRefused(); i++ {
 		resource := &request.Resources[i]
-		entries, failure := a.describeResource(r, resource)
+		var topic *meta.Topic
+		var entries []config.Entry
+		var failure *failure
+		if resource.ResourceType == kmsg.ConfigResourceTypeTopic {
+			topic, failure = a.topicToDescribe(r, resource.ResourceName)
+		} else {
+			entries, failure = a.describeResource(r, resource)
+		}
 		result := describedResource(resource, failure)
-		key := sharingKey(resource, entries)
-		if configs, ok := shared[key]; ok {
-			result.Configs = configs
-			r.ReserveAnswerBytes(codec.EncodedBytes(&result))
+		key := sharingKey(resource, topic)
+		if like, ok := shared[key]; ok {
+			r.ReserveAnswerBytes(codec.EncodedBytes(&result) + like.encodedBytes)
+			result.Configs = like.configs
 			response.Resources = append(response.Resources, result)
 			continue
+		}
+		if topic != nil {
+			entries = a.Config.DescribeTopic(topic.Config)
 		}
 		for _, entry := range entries {
 			if len(resource.ConfigNames) > 0 && !slices.Contains(resource.ConfigNames, entry.Key.Name) {
@@ -74,7 +85,8 @@ func (a *Admin) describeConfigs(r *codec.Request, request *kmsg.DescribeConfigsR
 			result.Configs = append(result.Configs, describedMirrorEntry(report.PathKey, a.MirrorPath(resource.ResourceName)))
 		}
 		if key != "" {
-			shared[key] = result.Configs
+			bare := describedResource(resource, nil)
+			shared[key] = sharedConfigs{result.Configs, codec.EncodedBytes(&result) - codec.EncodedBytes(&bare)}
 		}
 		r.ReserveAnswerBytes(int64(max(len(entries)-len(result.Configs), 0)) * skippedConfigBytes)
 		r.ReserveAnswer(&result)
@@ -87,16 +99,22 @@ func (a *Admin) describeConfigs(r *codec.Request, request *kmsg.DescribeConfigsR
 // limit of the answer also bounds that work.
 const skippedConfigBytes = 32
 
+// sharedConfigs is the description of all topics with one sharingKey.
+type sharedConfigs struct {
+	configs      []kmsg.DescribeConfigsResponseResourceConfig
+	encodedBytes int64
+}
+
 // sharingKey is equal for topics that are described alike, and empty for other resources. Most
 // topics have the same overrides, so one list serves thousands of them.
-func sharingKey(resource *kmsg.DescribeConfigsRequestResource, entries []config.Entry) string {
-	if resource.ResourceType != kmsg.ConfigResourceTypeTopic || len(resource.ConfigNames) > 0 {
+func sharingKey(resource *kmsg.DescribeConfigsRequestResource, topic *meta.Topic) string {
+	if topic == nil || len(resource.ConfigNames) > 0 {
 		return ""
 	}
-	var key []byte
-	for i := range entries {
-		key = append(key, byte(entries[i].Source))
-		key = codec.AppendText(key, entries[i].Value, true)
+	key := []byte("topic")
+	for _, name := range slices.Sorted(maps.Keys(topic.Config)) {
+		key = codec.AppendText(key, name, true)
+		key = codec.AppendText(key, topic.Config[name], true)
 	}
 	return string(key)
 }
@@ -111,21 +129,24 @@ func describedResource(resource *kmsg.DescribeConfigsRequestResource, failure *f
 	return result
 }
 
+func (a *Admin) topicToDescribe(r *codec.Request, name string) (*meta.Topic, *failure) {
+	if !a.allowed(r, auth.OperationDescribeConfigs, auth.ResourceTopic, name) {
+		return nil, fail(kerr.TopicAuthorizationFailed, "Topic authorization failed.")
+	}
+	if err := meta.ValidateTopicName(name); err != nil {
+		return nil, fail(kerr.InvalidTopicException, "%s", err)
+	}
+	topic := a.Images.Load().Topic(name)
+	if topic == nil {
+		return nil, &failure{code: kerr.UnknownTopicOrPartition}
+	}
+	return topic, nil
+}
+
+// describeResource describes a resource that is no topic.
 func (a *Admin) describeResource(r *codec.Request, resource *kmsg.DescribeConfigsRequestResource) ([]config.Entry, *failure) {
 	name := resource.ResourceName
 	switch resource.ResourceType {
-	case kmsg.ConfigResourceTypeTopic:
-		if !a.allowed(r, auth.OperationDescribeConfigs, auth.ResourceTopic, name) {
-			return nil, fail(kerr.TopicAuthorizationFailed, "Topic authorization failed.")
-		}
-		if err := meta.ValidateTopicName(name); err != nil {
-			return nil, fail(kerr.InvalidTopicException, "%s", err)
-		}
-		topic := a.Images.Load().Topic(name)
-		if topic == nil {
-			return nil, &failure{code: kerr.UnknownTopicOrPartition}
-		}
-		return a.Config.DescribeTopic(topic.Config), nil
 	case kmsg.ConfigResourceTypeBroker:
 		if !a.allowedCluster(r, auth.OperationDescribeConfigs) {
 			return nil, fail(kerr.ClusterAuthorizationFailed, "Cluster authorization failed.")

@@ -158,10 +158,7 @@ func (a *Admin) checkGrowth(r *codec.Request, request *kmsg.CreatePartitionsRequ
 	if *added+more > limits.PartitionsPerRequest {
 		return fail(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
 	}
-	var sum int64
-	for _, other := range image.Topics() {
-		sum += int64(len(other.Partitions))
-	}
+	sum := int64(image.PartitionCount())
 	if sum+*added+more > limits.MaxPartitionsPerBroker {
 		return fail(kerr.InvalidPartitions, "The broker would have %d partitions, at most %d.", sum+*added+more, limits.MaxPartitionsPerBroker)
 	}

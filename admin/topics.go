@@ -59,46 +59,26 @@ func standsFor(topic *meta.KafkaTopic, name string) bool {
 }
 
 // takenNames finds names that collide (meta.TopicNamesCollide) with topics that are
-// served or that the same request makes. Folding all names once, and only when
-// there is something to fold, keeps a large request linear.
+// served or that the same request makes.
 type takenNames struct {
 	image  *meta.Image
-	folded map[string]string // folded name → a name; nil until it is needed
-	taken  []string          // of the request, not in folded yet
+	folded map[string]string // the names of the request, by foldTopicName
 }
 
 func foldTopicName(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
 // take notes a topic that the request makes.
-func (n *takenNames) take(name string) { n.taken = append(n.taken, name) }
+func (n *takenNames) take(name string) { n.folded[foldTopicName(name)] = name }
 
 // collision returns another topic that name collides with, or "".
 func (n *takenNames) collision(name string) string {
-	if !hasFolded(name) {
-		return "" // what folds to it is it
+	if topic := n.image.CollidingTopic(name); topic != nil {
+		return topic.Name
 	}
-	if n.folded == nil {
-		n.folded = make(map[string]string)
-		for _, topic := range n.image.Topics() {
-			if hasFolded(topic.Name) {
-				n.folded[foldTopicName(topic.Name)] = topic.Name
-			}
-		}
-	}
-	for _, other := range n.taken {
-		if hasFolded(other) {
-			n.folded[foldTopicName(other)] = other
-		}
-	}
-	n.taken = n.taken[:0]
 	if other := n.folded[foldTopicName(name)]; other != name {
 		return other
 	}
 	return ""
-}
-
-func hasFolded(name string) bool {
-	return strings.ContainsAny(name, "._")
 }
 
 // newTopicResource is the resource of a topic with all its counts decided.
@@ -266,8 +246,8 @@ func (c topicCreator) EnsureTopic(ctx context.Context, name string, partitions i
 	if err := a.CheckCreation(name, true); err != nil {
 		return err
 	}
-	if other := (&takenNames{image: a.Images.Load()}).collision(name); other != "" {
-		return fmt.Errorf("topic '%s' collides with existing topic: %s: %w", name, other, meta.ErrInvalid)
+	if other := a.Images.Load().CollidingTopic(name); other != nil {
+		return fmt.Errorf("topic '%s' collides with existing topic: %s: %w", name, other.Name, meta.ErrInvalid)
 	}
 	if err := config.CheckTopic(a.Config, name, nil, overrides); err != nil {
 		return fmt.Errorf("topic %s: %w: %w", name, err, meta.ErrInvalid)

@@ -53,8 +53,8 @@ type Image struct {
 	byName cowmap.Map[string, Topic]
 	byID   cowmap.Map[UUID, Topic]
 	sorted []*Topic // by name
-	// notLedHere counts the partitions that are offline or led by another broker.
-	notLedHere int
+	// partitions counts those of all topics, and notLedHere those that are offline or led by another broker.
+	partitions, notLedHere int
 
 	// configs are set by Images.Store, before the image is published.
 	configs *imageConfigs
@@ -81,6 +81,43 @@ func (i *Image) TopicByID(id UUID) *Topic { return i.byID.Get(id) }
 
 // Topics returns all topics sorted by name; read only.
 func (i *Image) Topics() []*Topic { return i.sorted }
+
+// PartitionCount returns the number of partitions of all topics.
+func (i *Image) PartitionCount() int { return i.partitions }
+
+// PartitionsLedHere returns the number of partitions whose leader is this broker.
+func (i *Image) PartitionsLedHere() int { return i.partitions - i.notLedHere }
+
+// CollidingTopic returns a topic whose name is another but collides with this one
+// (TopicNamesCollide), or nil.
+func (i *Image) CollidingTopic(name string) *Topic { return findCollision(i.sorted, name, "") }
+
+// findCollision searches sorted topics for the names that begin with prefix, which is a spelling of
+// the start of name. It tries both characters at the next '.' or '_', as long as a topic matches.
+func findCollision(topics []*Topic, name, prefix string) *Topic {
+	rest := name[len(prefix):]
+	at := strings.IndexAny(rest, "._")
+	if at < 0 {
+		spelling := prefix + rest
+		if n, found := slices.BinarySearchFunc(topics, spelling, compareName); found && spelling != name {
+			return topics[n]
+		}
+		return nil
+	}
+	for _, separator := range []string{".", "_"} {
+		longer := prefix + rest[:at] + separator
+		first, _ := slices.BinarySearchFunc(topics, longer, compareName)
+		if first == len(topics) || !strings.HasPrefix(topics[first].Name, longer) {
+			continue
+		}
+		if topic := findCollision(topics[first:], name, longer); topic != nil {
+			return topic
+		}
+	}
+	return nil
+}
+
+func compareName(t *Topic, name string) int { return strings.Compare(t.Name, name) }
 
 // GroupConfig returns the overrides in force for a group, nil when it has none; read
 // only.
@@ -111,6 +148,7 @@ func (i *Image) WithTopics(set []*Topic, remove []string) *Image {
 	drop := func(name string) {
 		if old := byName.Get(name); old != nil {
 			byName.Set(name, nil)
+			next.partitions -= len(old.Partitions)
 			next.notLedHere -= next.countNotLedHere(old)
 			if byID.Get(old.ID) == old {
 				byID.Set(old.ID, nil)
@@ -123,6 +161,7 @@ func (i *Image) WithTopics(set []*Topic, remove []string) *Image {
 	for _, topic := range set {
 		drop(topic.Name)
 		byName.Set(topic.Name, topic)
+		next.partitions += len(topic.Partitions)
 		next.notLedHere += next.countNotLedHere(topic)
 		if !topic.ID.IsZero() {
 			byID.Set(topic.ID, topic)
@@ -138,7 +177,7 @@ func (i *Image) WithTopics(set []*Topic, remove []string) *Image {
 	next.sorted = make([]*Topic, 0, len(i.sorted)+len(set))
 	rest := i.sorted
 	for _, name := range slices.Compact(touched) {
-		at, found := slices.BinarySearchFunc(rest, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) })
+		at, found := slices.BinarySearchFunc(rest, name, compareName)
 		next.sorted = append(next.sorted, rest[:at]...)
 		if rest = rest[at:]; found {
 			rest = rest[1:]

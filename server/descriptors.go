@@ -44,19 +44,11 @@ func (p *descriptorPlan) connections(image *meta.Image) int {
 	return connections
 }
 
-func partitionsLedHere(image *meta.Image) (count int) {
-	for _, topic := range image.Topics() {
-		if !image.Clustered {
-			count += len(topic.Partitions)
-			continue
-		}
-		for _, partition := range topic.Partitions {
-			if partition.Leader == image.NodeID {
-				count++
-			}
-		}
+func partitionsLedHere(image *meta.Image) int {
+	if image.Clustered {
+		return image.PartitionsLedHere()
 	}
-	return count
+	return image.PartitionCount()
 }
 
 // followPartitions applies the plan whenever topics change.
