@@ -117,7 +117,9 @@ func (t *clusterTopics) WantedTopics() (wanted []controller.WantedTopic) {
 	if cache == nil || !cache.Confirmed() {
 		return nil
 	}
-	for _, topic := range cache.Topics() {
+	topics := cache.Topics()
+	wanted = slices.Grow(wanted, len(topics))
+	for _, topic := range topics {
 		status := &topic.Status
 		wanted = append(wanted, controller.WantedTopic{ID: status.TopicID, Name: status.TopicName, Partitions: status.PartitionCount, Volumes: status.Storage.Volumes})
 	}

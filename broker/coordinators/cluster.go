@@ -3,7 +3,6 @@ package coordinators
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 
 	"kaas/cluster/assignment"
 	"kaas/coord"
@@ -35,7 +34,7 @@ type cluster struct {
 	coordinators *Coordinators
 	// served are the topics of this broker's resources.
 	served   Topics
-	names    atomic.Pointer[topicNames]
+	names    assignment.Index
 	warnings obs.Limited
 	// appending has an appendingMarker key for each marker that is not committed yet.
 	appending sync.Map
@@ -103,26 +102,6 @@ func (c *cluster) send(to *assignment.Incarnation, method peer.Method, request [
 	c.Peers.Send(to.PeerAddress, method, request, done)
 }
 
-// topicNames indexes one version of the assignment. A name can have several ids, of which all but one
-// are usually in the trash or deleted.
-type topicNames struct {
-	state  *assignment.State
-	topics map[string][]*assignment.Topic
-}
-
-// named returns the topics of a state that have this name.
-func (c *cluster) named(state *assignment.State, name string) []*assignment.Topic {
-	names := c.names.Load()
-	if names == nil || names.state != state {
-		names = &topicNames{state, make(map[string][]*assignment.Topic, len(state.Topics))}
-		for _, topic := range state.Topics {
-			names.topics[topic.Name] = append(names.topics[topic.Name], topic)
-		}
-		c.names.Store(names)
-	}
-	return names.topics[name]
-}
-
 // removed reports whether the assignment has the topic as Trashed or Deleted.
 func (c *cluster) removed(id meta.UUID) bool {
 	topic := c.Log.Current().Topics[id]
@@ -130,7 +109,7 @@ func (c *cluster) removed(id meta.UUID) bool {
 }
 
 func (c *cluster) deleting(name string) bool {
-	topics := c.named(c.Log.Current(), name)
+	topics := c.names.Named(c.Log.Current(), name)
 	for _, topic := range topics {
 		if topic.Phase != assignment.Deleted {
 			return false

@@ -120,7 +120,7 @@ func (c *cluster) sendMarkers(state *assignment.State, job markerJob) {
 func (c *cluster) markersByHolder(state *assignment.State, partitions []txn.TopicPartition) map[assignment.IncarnationID]holderMarkers {
 	holders := map[assignment.IncarnationID]holderMarkers{}
 	for place, named := range partitions {
-		for _, topic := range c.named(state, named.Topic) {
+		for _, topic := range c.names.Named(state, named.Topic) {
 			p, ok := state.Partition(topic.ID, named.Partition)
 			if !ok || topic.Phase == assignment.Deleted || topic.Phase == assignment.Trashed && !state.Incarnations[p.Holder].Live() {
 				continue

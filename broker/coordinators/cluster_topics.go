@@ -20,7 +20,7 @@ func (a assignedTopics) Topic(name string) Topic {
 		}
 	}
 	var active *assignment.Topic
-	for _, assigned := range a.named(state, name) {
+	for _, assigned := range a.names.Named(state, name) {
 		if assigned.Phase != assignment.Active {
 			continue
 		}

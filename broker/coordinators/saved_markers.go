@@ -40,7 +40,7 @@ func (c *cluster) saveMarkers(ctx context.Context, state *assignment.State, jobs
 func (c *cluster) unsavedMarkers(names, state *assignment.State, jobs []markerJob, save func(meta.UUID, assignment.Marker)) {
 	for _, job := range jobs {
 		for _, named := range job.partitions {
-			for _, topic := range c.named(names, named.Topic) {
+			for _, topic := range c.names.Named(names, named.Topic) {
 				p, ok := state.Partition(topic.ID, named.Partition)
 				topic = state.Topics[topic.ID]
 				if !ok || topic.Phase != assignment.Trashed || topic.Removal == nil || state.Incarnations[p.Holder].Live() {

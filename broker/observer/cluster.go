@@ -44,7 +44,8 @@ type Liveness interface {
 // inCluster is the mode of a broker in a cluster. cluster_resources.go has the rest of it.
 type inCluster struct {
 	*Cluster
-	o *Observer
+	o     *Observer
+	index assignment.Index
 
 	// task runs applyAssignment, which rest keeps from taking all of the observer's time.
 	task    *watch.Task
@@ -278,15 +279,14 @@ func (m *inCluster) advance(next *assignment.State, dirty map[meta.UUID]bool) (b
 		_, is := m.reachable[p.Holder]
 		return was != is
 	}
-	sameBrokers := maps.Equal(reachable, m.reachable)
-	for id, topic := range next.Topics {
-		if topic != previous.Topics[id] || !sameBrokers && slices.ContainsFunc(topic.Partitions, holderCameOrWent) {
-			dirty[id] = true
-		}
+	for id := range assignment.ChangedTopics(previous, next) {
+		dirty[id] = true
 	}
-	for id := range previous.Topics {
-		if next.Topics[id] == nil {
-			dirty[id] = true
+	if !maps.Equal(reachable, m.reachable) {
+		for id, topic := range next.Topics {
+			if slices.ContainsFunc(topic.Partitions, holderCameOrWent) {
+				dirty[id] = true
+			}
 		}
 	}
 	return controller != m.controller || !reflect.DeepEqual(brokers, m.brokers)

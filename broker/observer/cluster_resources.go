@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"slices"
 
 	"kaas/broker/served"
 	"kaas/cluster/assignment"
@@ -98,7 +99,13 @@ func (*inCluster) retire(c *change) {
 }
 
 // trashItems is the same on every broker.
-func (m *inCluster) trashItems() iter.Seq[trash.Item] { return trash.Assigned(m.Log.Current()) }
+func (m *inCluster) trashItems() iter.Seq[trash.Item] {
+	return trash.Assigned(maps.Values(m.Log.Current().Topics))
+}
+
+func (m *inCluster) trashItemsNamed(name string) iter.Seq[trash.Item] {
+	return trash.Assigned(slices.Values(m.index.Named(m.Log.Current(), name)))
+}
 
 // trashedLog returns any open log, since all take transaction markers, served or not.
 func (m *inCluster) trashedLog(topic string, partition int32) *logstore.Partition {

@@ -77,6 +77,7 @@ type trashMode interface {
 	// trashedLog is Observer.TrashedLog.
 	trashedLog(topic string, partition int32) *logstore.Partition
 	trashItems() iter.Seq[trash.Item]
+	trashItemsNamed(name string) iter.Seq[trash.Item]
 }
 
 func newMode(o *Observer) mode {

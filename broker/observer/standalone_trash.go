@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 
 	"kaas/broker/served"
 	"kaas/cluster/trash"
@@ -27,6 +28,10 @@ var errNoOffsetsTopic = errors.New(meta.ConsumerOffsetsTopic +
 	" does not exist; the first consumer group creates it")
 
 func (s *standalone) trashItems() iter.Seq[trash.Item] { return s.bin.Items() }
+
+func (s *standalone) trashItemsNamed(name string) iter.Seq[trash.Item] {
+	return slices.Values(s.bin.ItemsNamed(name))
+}
 
 // deleted reports whether the resource store knows that a request deleted the topic. Without a store
 // there is no other way for a topic to go.

@@ -63,7 +63,7 @@ func (o *Observer) CheckCreation(name string, automatic bool) error {
 	if o.mode.currentUnclaimed().partitions[name] > 0 {
 		return o.mode.errUnclaimed(name)
 	}
-	if err := trash.CheckCreation(o.mode.trashItems(), name, automatic); err != nil || !automatic {
+	if err := trash.CheckCreation(o.mode.trashItemsNamed(name), name, automatic); err != nil || !automatic {
 		return err
 	}
 	if why := o.Unclaimed(); why != "" {

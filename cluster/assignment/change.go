@@ -19,6 +19,7 @@ func NewChange(base *State) *Change {
 	next := *base
 	next.Version++
 	next.Incarnations, next.Topics = cloneMap(base.Incarnations), cloneMap(base.Topics)
+	next.lineage = descend(base.lineage)
 	return &Change{State: &next, base: base}
 }
 
@@ -35,7 +36,7 @@ func (c *Change) EditTopic(id meta.UUID) *Topic {
 	if topic != nil && topic == c.base.Topics[id] {
 		topic = new(*topic)
 		topic.Partitions = slices.Clone(topic.Partitions)
-		c.Topics[id] = topic
+		c.PutTopic(topic)
 	}
 	return topic
 }
@@ -52,10 +53,16 @@ func (c *Change) EditIncarnation(id IncarnationID) *Incarnation {
 }
 
 // PutTopic adds or replaces a topic.
-func (c *Change) PutTopic(topic *Topic) { c.Topics[topic.ID] = topic }
+func (c *Change) PutTopic(topic *Topic) {
+	c.Topics[topic.ID] = topic
+	c.touch(topic.ID)
+}
 
 // RemoveTopic forgets a topic whose records are gone.
-func (c *Change) RemoveTopic(id meta.UUID) { delete(c.Topics, id) }
+func (c *Change) RemoveTopic(id meta.UUID) {
+	delete(c.Topics, id)
+	c.touch(id)
+}
 
 // AddIncarnation gives an incarnation the next id and adds it.
 func (c *Change) AddIncarnation(incarnation Incarnation) *Incarnation {

@@ -70,16 +70,11 @@ func diff(base, next *State) *delta {
 			d.RemovedIncarnations = append(d.RemovedIncarnations, id)
 		}
 	}
-	for id, topic := range next.Topics {
-		if old := base.Topics[id]; old != topic {
-			if t, changed := diffTopic(old, topic); changed {
-				d.Topics = append(d.Topics, t)
-			}
-		}
-	}
-	for id := range base.Topics {
-		if next.Topics[id] == nil {
+	for id := range ChangedTopics(base, next) {
+		if topic := next.Topics[id]; topic == nil {
 			d.RemovedTopics = append(d.RemovedTopics, id)
+		} else if t, changed := diffTopic(base.Topics[id], topic); changed {
+			d.Topics = append(d.Topics, t)
 		}
 	}
 	if d.scalars == scalarsOf(base) && d.Volumes == nil &&
@@ -147,8 +142,8 @@ func share(base, next *State) {
 			next.Incarnations[id] = old
 		}
 	}
-	for id, topic := range next.Topics {
-		if old := base.Topics[id]; old != nil && old != topic {
+	for id := range ChangedTopics(base, next) {
+		if old, topic := base.Topics[id], next.Topics[id]; old != nil && topic != nil {
 			if _, changed := diffTopic(old, topic); !changed {
 				next.Topics[id] = old
 			}

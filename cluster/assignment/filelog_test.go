@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -90,8 +91,9 @@ func fill(c *Change) error {
 func TestEveryFieldIsKept(t *testing.T) {
 	// The encoding names each field, so a new one must be added to it and to fill.
 	for value, fields := range map[reflect.Type]int{reflect.TypeFor[State](): 10, reflect.TypeFor[Topic](): 6, reflect.TypeFor[Partition](): 8} {
-		if value.NumField() != fields {
-			t.Errorf("%v has %d fields, and the encoding knows %d", value, value.NumField(), fields)
+		stored := slices.DeleteFunc(reflect.VisibleFields(value), func(f reflect.StructField) bool { return f.Name == "lineage" })
+		if len(stored) != fields {
+			t.Errorf("%v has %d fields, and the encoding knows %d", value, len(stored), fields)
 		}
 	}
 	a, b := newLog(t)
@@ -115,7 +117,7 @@ func TestEveryFieldIsKept(t *testing.T) {
 		for name, got := range map[string]*State{
 			"writer": written, "reader": update(t, reader, 1, nil), "new reader": openLog(t, b).Current(), "memory": update(t, memory, 1, change),
 		} {
-			if !reflect.DeepEqual(got, want) {
+			if !sameState(got, want) {
 				t.Fatalf("%s has %+v, want %+v", name, got, want)
 			}
 		}
@@ -180,7 +182,7 @@ func TestOldEntriesAreRemovedAndAReaderReloads(t *testing.T) {
 		t.Errorf("the directory has %v", files)
 	}
 	after := update(t, reader, 1, nil)
-	if !reflect.DeepEqual(after, want) {
+	if !sameState(after, want) {
 		t.Errorf("got %+v, want %+v", after, want)
 	}
 	if after.Topics[meta.UUID{1}] != before.Topics[meta.UUID{1}] || after.Incarnations[2] != before.Incarnations[2] {
@@ -309,7 +311,7 @@ func TestDeletionFitsOnAFullVolume(t *testing.T) {
 		t.Fatalf("got %v, want half of the reserve to be kept", err)
 	}
 	want := update(t, l, 1, func(c *Change) error { c.EditTopic(meta.UUID{1}).Phase = Deleted; return nil })
-	if got := openLog(t, a, paused).Current(); !reflect.DeepEqual(got, want) {
+	if got := openLog(t, a, paused).Current(); !sameState(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	full.Store(false)
@@ -340,7 +342,7 @@ func TestFormat1(t *testing.T) {
 	testutil.Must(t, fill(want))
 	want.Version, want.NextProducerID = 7, want.NextProducerID+4
 	want.EditTopic(meta.UUID{1}).Partitions[1].Epoch = 9
-	if got := openLog(t, dir).Current(); !reflect.DeepEqual(got, want.State) {
+	if got := openLog(t, dir).Current(); !sameState(got, want.State) {
 		t.Errorf("got %+v, want %+v", got, want.State)
 	}
 }

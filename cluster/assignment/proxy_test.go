@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -113,7 +112,7 @@ func TestOnlyTheControllerUsesTheFiles(t *testing.T) {
 	want := openLog(t, dir, paused).Current()
 	for i, b := range brokers {
 		awaitCounter(t, b, 3*each)
-		if got := update(t, b, 1, nil); !reflect.DeepEqual(got, want) {
+		if got := update(t, b, 1, nil); !sameState(got, want) {
 			t.Errorf("broker %d has %+v, and the volume %+v", i, got, want)
 		}
 	}

@@ -110,6 +110,9 @@ type State struct {
 	Volumes      map[string]string
 	Incarnations map[IncarnationID]*Incarnation
 	Topics       map[meta.UUID]*Topic
+
+	// lineage has the last Changes that led to this state, the oldest first.
+	lineage []*touched
 }
 
 // Log is one process's view of the assignment. Its methods may be called concurrently, and all but

@@ -23,6 +23,7 @@ func (p *plan) balance() int {
 	if len(p.brokers) < 2 {
 		return 0
 	}
+	p.listTopics()
 	b := balancer{plan: p}
 	pinned := b.survey()
 	for _, part := range pinned {
@@ -50,6 +51,9 @@ type balancer struct {
 
 // survey fills moving and movable, and returns the pinned partitions that are away from their broker.
 func (b *balancer) survey() (pinned []partition) {
+	for _, x := range b.brokers {
+		x.moving, x.movable = 0, nil
+	}
 	for _, t := range b.topics {
 		for i, now := range t.Partitions {
 			target := b.running[now.Target]

@@ -18,7 +18,7 @@ func Drain(c *assignment.Change, id assignment.IncarnationID) {
 // retarget gives another Target to each partition whose Target cannot serve it, without a rate limit,
 // and returns their number. overdue has the Starting incarnations that are not waited for any longer.
 func (p *plan) retarget(overdue map[assignment.IncarnationID]bool) (moved int) {
-	for _, t := range p.topics {
+	for _, t := range p.unchecked {
 		for i := range t.Partitions {
 			part := partition{t, int32(i)}
 			now := part.get()

@@ -6,37 +6,30 @@ import (
 	"slices"
 
 	"kaas/cluster/assignment"
-	"kaas/meta"
 )
 
 // place adds the wanted topics and partitions, and gives a volume and a holder to each partition that
 // has none. A partition whose volumes no Running broker has stays without both.
 func (p *plan) place(wanted []WantedTopic, home string) {
-	byID, names := make(map[meta.UUID]*topic, len(p.topics)), make(map[string]bool, len(p.topics))
-	for _, t := range p.topics {
-		byID[t.ID], names[t.Name] = t, true
-	}
-	var volumes *volumeLoad
 	for _, want := range wanted {
-		t := byID[want.ID]
+		t := p.byID[want.ID]
 		if t == nil {
 			// A topic that replaces another waits until that one is trashed or deleted.
-			if p.Topics[want.ID] != nil || names[want.Name] {
+			if p.Topics[want.ID] != nil || p.names[want.Name] > 0 {
 				continue
 			}
 			p.PutTopic(&assignment.Topic{ID: want.ID, Name: want.Name, Phase: assignment.Active})
 			t = p.addTopic(p.Topics[want.ID])
-			byID[t.ID], names[t.Name] = t, true
 		}
 		if more := int(want.Partitions) - len(t.Partitions); more > 0 {
 			t.Topic = p.EditTopic(t.ID)
 			t.Partitions = append(t.Partitions, slices.Repeat([]assignment.Partition{{Target: assignment.NoNode, Preferred: assignment.NoNode}}, more)...)
 		}
 		if slices.ContainsFunc(t.Partitions, func(p assignment.Partition) bool { return p.Holder == 0 }) {
-			if volumes == nil {
-				volumes = p.volumeLoad(home)
+			if p.volumes == nil {
+				p.volumes = p.volumeLoad(home)
 			}
-			p.placeTopic(t, want.Volumes, volumes)
+			p.placeTopic(t, want.Volumes, p.volumes)
 		}
 	}
 }
@@ -54,16 +47,16 @@ func (p *plan) volumeLoad(home string) *volumeLoad {
 			load.brokers[name]++
 		}
 	}
-	for _, t := range p.topics {
-		load.add(load.partitions, t)
+	for _, t := range p.byID {
+		load.add(load.partitions, t, 1)
 	}
 	return load
 }
 
-func (v *volumeLoad) add(counts map[string]int, t *topic) {
+func (v *volumeLoad) add(counts map[string]int, t *topic, sign int) {
 	for _, part := range t.Partitions {
 		if part.Holder != 0 {
-			counts[cmp.Or(part.Volume, v.home)]++
+			counts[cmp.Or(part.Volume, v.home)] += sign
 		}
 	}
 }
@@ -76,7 +69,7 @@ func (p *plan) placeTopic(t *topic, allowed []string, load *volumeLoad) {
 		return
 	}
 	ofTopic := map[string]int{}
-	load.add(ofTopic, t)
+	load.add(ofTopic, t, 1)
 	for i := range t.Partitions {
 		now := t.Partitions[i]
 		if now.Holder != 0 {

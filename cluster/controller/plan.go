@@ -8,6 +8,7 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/cluster/sharedvolume"
+	"kaas/meta"
 )
 
 // plan edits one Change and keeps count of the load of the Running brokers. A partition counts for
@@ -19,10 +20,19 @@ type plan struct {
 	// nodes has the incarnations that are not Dead, and running the Running ones among them.
 	nodes   map[int32]*assignment.Incarnation
 	running map[int32]*broker
-	// brokers are the Running ones by node id, and topics the Active ones by topic id.
+	// brokers are the Running ones by node id.
 	brokers []*broker
-	topics  []*topic
 	racks   int
+
+	// byID has the Active topics, and names counts them by name.
+	byID  map[meta.UUID]*topic
+	names map[string]int
+	// topics are the same by topic id. Only newPlan and balance bring the list up to date.
+	topics []*topic
+	// unchecked are the topics whose Targets retarget looks at, by topic id.
+	unchecked []*topic
+	// volumes is nil until a partition is placed.
+	volumes *volumeLoad
 }
 
 // broker is a Running incarnation and its load.
@@ -75,23 +85,67 @@ func newPlan(change *assignment.Change, sizes sharedvolume.Sizes) *plan {
 		}
 	}
 	p.racks = len(racks)
+	p.byID, p.names = make(map[meta.UUID]*topic, len(change.Topics)), make(map[string]int, len(change.Topics))
 	for _, t := range change.Topics {
 		if t.Phase == assignment.Active {
 			p.addTopic(t)
 		}
 	}
-	slices.SortFunc(p.topics, func(a, b *topic) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+	p.listTopics()
+	p.unchecked = p.topics
 	return p
+}
+
+func compareIDs(a, b *topic) int { return bytes.Compare(a.ID[:], b.ID[:]) }
+
+func (p *plan) listTopics() { p.topics = slices.SortedFunc(maps.Values(p.byID), compareIDs) }
+
+// follow makes the plan edit another Change, and counts again only the topics that differ there. It
+// does not matter whether the last Change was appended. It returns false if the brokers differ, which
+// needs a new plan.
+func (p *plan) follow(change *assignment.Change) bool {
+	if !maps.Equal(p.Incarnations, change.Incarnations) {
+		return false
+	}
+	p.unchecked = nil
+	for id := range assignment.ChangedTopics(p.State, change.State) {
+		if old := p.byID[id]; old != nil {
+			p.removeTopic(old)
+		}
+		if t := change.Topics[id]; t != nil && t.Phase == assignment.Active {
+			p.unchecked = append(p.unchecked, p.addTopic(t))
+		}
+	}
+	slices.SortFunc(p.unchecked, compareIDs)
+	p.Change = change
+	return true
 }
 
 func (p *plan) addTopic(from *assignment.Topic) *topic {
 	counts := make([]int32, len(p.brokers)+p.racks)
 	t := &topic{Topic: from, byBroker: counts[:len(p.brokers)], byRack: counts[len(p.brokers):], sizes: p.sizes[from.ID]}
-	p.topics = append(p.topics, t)
-	for i := range t.Partitions {
-		p.count(partition{t, int32(i)}, 1)
-	}
+	p.byID[t.ID] = t
+	p.names[t.Name]++
+	p.countTopic(t, 1)
 	return t
+}
+
+func (p *plan) removeTopic(t *topic) {
+	delete(p.byID, t.ID)
+	p.names[t.Name]--
+	if p.names[t.Name] == 0 {
+		delete(p.names, t.Name)
+	}
+	p.countTopic(t, -1)
+}
+
+func (p *plan) countTopic(t *topic, sign int) {
+	for i := range t.Partitions {
+		p.count(partition{t, int32(i)}, sign)
+	}
+	if p.volumes != nil {
+		p.volumes.add(p.volumes.partitions, t, sign)
+	}
 }
 
 // count adds a partition to the load of its Target, or with -1 takes it away.

@@ -42,6 +42,10 @@ type term struct {
 	// planned and verdicts are the inputs of the last plan.
 	planned  int64
 	verdicts map[assignment.IncarnationID]verdict
+	// last is the plan that the next one continues, if sizes and overdue brokers are still these.
+	last        *plan
+	lastSizes   *sharedvolume.Sizes
+	lastOverdue map[assignment.IncarnationID]bool
 	// balanced is set if the last plan found nothing to balance. No round begins before nextBalance.
 	balanced    bool
 	nextBalance time.Time
@@ -127,7 +131,7 @@ func (t *term) step(ctx context.Context) error {
 		out = outcome{verdicts: t.phases.verdicts(c.State, t.Leases, time.Now())}
 		var overdue map[assignment.IncarnationID]bool
 		out.changed, overdue = applyVerdicts(c, out.verdicts)
-		p := newPlan(c, *t.sizes.Load())
+		p := t.planFor(c, overdue)
 		out.retargeted = p.retarget(overdue)
 		p.place(t.Topics.WantedTopics(), t.Pool.Home().Name)
 		if balance {
@@ -149,6 +153,14 @@ func (t *term) step(ctx context.Context) error {
 	}
 	t.record(state, out)
 	return nil
+}
+
+func (t *term) planFor(c *assignment.Change, overdue map[assignment.IncarnationID]bool) *plan {
+	sizes := t.sizes.Load()
+	if t.last == nil || sizes != t.lastSizes || !maps.Equal(overdue, t.lastOverdue) || !t.last.follow(c) {
+		t.last, t.lastSizes, t.lastOverdue = newPlan(c, *sizes), sizes, overdue
+	}
+	return t.last
 }
 
 func (t *term) record(state *assignment.State, out outcome) {

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"errors"
+	"maps"
 	"path/filepath"
 	"time"
 
@@ -46,7 +47,7 @@ type inbox struct{ log assignment.Log }
 
 func (i inbox) Rows() (rows []trash.Row, _ error) {
 	state := i.log.Current()
-	for it := range trash.Assigned(state) {
+	for it := range trash.Assigned(maps.Values(state.Topics)) {
 		t := state.Topics[it.ID]
 		if t.Removal == nil {
 			continue

@@ -11,8 +11,8 @@ import (
 // LostTopics returns, by name, the manifests of the topics in the trash that wait for a resource of their name.
 func (m *Manager) LostTopics() map[string]*meta.KafkaTopic {
 	lost := map[string]*meta.KafkaTopic{}
-	for _, t := range m.log.Current().Topics {
-		if t.Phase == assignment.Trashed && t.Removal != nil && t.Removal.Lost {
+	for _, t := range m.index.Removed(m.log.Current()) {
+		if t.Phase == assignment.Trashed && t.Removal.Lost {
 			lost[t.Name] = entryOf(t).Topic
 		}
 	}
@@ -23,7 +23,7 @@ func (m *Manager) LostTopics() map[string]*meta.KafkaTopic {
 // saw that all resources went. It clears it once another topic has had the name, whose deletion must
 // not bring the older records back. The entry is kept either way.
 func (m *Manager) markLost(ctx context.Context, state *assignment.State) error {
-	entries := trashed(removed(state))
+	entries := trashed(m.index.Removed(state))
 	if len(entries) == 0 {
 		return nil
 	}
@@ -34,11 +34,13 @@ func (m *Manager) markLost(ctx context.Context, state *assignment.State) error {
 		}
 	}
 	heldUntil := map[string]int64{} // the last version of the log in which a topic had the name
-	for _, t := range state.Topics {
-		if t.Phase == assignment.Active || restoring(t) {
-			heldUntil[t.Name] = math.MaxInt64
-		} else if t.Removal != nil {
-			heldUntil[t.Name] = max(heldUntil[t.Name], t.Removal.Version)
+	for _, entry := range entries {
+		for _, t := range m.index.Named(state, entry.Name) {
+			if t.Phase == assignment.Active || restoring(t) {
+				heldUntil[t.Name] = math.MaxInt64
+			} else if t.Removal != nil {
+				heldUntil[t.Name] = max(heldUntil[t.Name], t.Removal.Version)
+			}
 		}
 	}
 	var edits []edit

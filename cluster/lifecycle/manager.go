@@ -75,6 +75,7 @@ type Manager struct {
 	ages     removalAges
 	options  Options
 	log      assignment.Log
+	index    assignment.Index
 	logger   *slog.Logger
 	warnings obs.Limited
 
@@ -246,7 +247,7 @@ func sameRemoval(a, b *assignment.Topic) bool {
 	return a != nil && a.Phase == b.Phase && a.Removal != nil && a.Removal.Version == b.Removal.Version
 }
 
-// removed returns the topics that have a Removal.
+// removed returns the topics that have a Removal. It visits all topics, unlike Manager.index.
 func removed(state *assignment.State) (topics []*assignment.Topic) {
 	for _, t := range state.Topics {
 		if t.Removal != nil {

@@ -14,7 +14,7 @@ import (
 
 // doOwnShare does what the removed topics ask of this broker's partitions and coordinators.
 func (m *Manager) doOwnShare(ctx context.Context, state *assignment.State) urgency {
-	all := removed(state)
+	all := m.index.Removed(state)
 	if len(all) == 0 {
 		return idle
 	}

@@ -27,7 +27,7 @@ const (
 // API server is asked first. The change then applies only if the log has not moved on since.
 
 func (m *Manager) changePhases(ctx context.Context, state *assignment.State) urgency {
-	topics := removed(state)
+	topics := m.index.Removed(state)
 	m.ages.observe(topics, m.readClocks())
 	if len(topics) > 0 || m.hadRemovals {
 		m.cache.VolumeChanged()

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"iter"
+	"maps"
 
 	"kaas/cluster/assignment"
 	"kaas/cluster/trash"
@@ -22,7 +23,7 @@ type store struct {
 // resources are not known to be deleted.
 func (s *store) Items() iter.Seq[trash.Item] {
 	return func(yield func(trash.Item) bool) {
-		for it := range trash.Assigned(s.state) {
+		for it := range trash.Assigned(maps.Values(s.state.Topics)) {
 			t := s.state.Topics[it.ID]
 			it.Keep = it.Keep || s.cachedResource(t) != nil || !s.inquiries.of(t).deleted
 			if !yield(it) {
@@ -33,7 +34,7 @@ func (s *store) Items() iter.Seq[trash.Item] {
 }
 
 func (s *store) Requests() (requests []trash.Request, _ error) {
-	for _, t := range removed(s.state) {
+	for _, t := range s.index.Removed(s.state) {
 		if t.Phase == assignment.Trashed && t.Removal.Request != "" {
 			requests = append(requests, trash.Request{ID: t.ID, Action: trash.Action(t.Removal.Request)})
 		}

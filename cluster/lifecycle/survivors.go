@@ -92,7 +92,7 @@ func (m *Manager) keep(seen *assignment.Topic) edit {
 // not expire. Of several for one resource it has the last.
 func (m *Manager) KeptTopics() map[string]*meta.KafkaTopic {
 	kept, versions := map[string]*meta.KafkaTopic{}, map[string]int64{}
-	for _, t := range m.log.Current().Topics {
+	for _, t := range m.index.Removed(m.log.Current()) {
 		if !inTrash(t) || !t.Removal.Keep {
 			continue
 		}

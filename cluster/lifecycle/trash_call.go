@@ -47,7 +47,7 @@ func callTrash[T any](ctx context.Context, m *Manager, call func() (T, error)) (
 // deletionWaits reports whether this broker's shards keep the name of a deleted topic in use.
 func (m *Manager) deletionWaits(state *assignment.State) bool {
 	own, _ := m.ownShards(state)
-	return slices.ContainsFunc(removed(state), func(t *assignment.Topic) bool {
+	return slices.ContainsFunc(m.index.Removed(state), func(t *assignment.Topic) bool {
 		return t.Phase == assignment.Deleted && overlap(t.Removal.Undropped, own) &&
 			m.age(t.Removal.At) < removalShardWait
 	})

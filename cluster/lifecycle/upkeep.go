@@ -45,7 +45,7 @@ func (m *Manager) answerRequests(ctx context.Context, state *assignment.State) e
 // doUpkeep has its own goroutine, because it uses the trash directory and those of dead brokers. After
 // the death of a node such calls may hang for a minute, and changes of phase must go on.
 func (m *Manager) doUpkeep(ctx context.Context, state *assignment.State) urgency {
-	topics := removed(state)
+	topics := m.index.Removed(state)
 	// Lost topics must be marked before any expire. Confirmed comes first, because a list that arrives
 	// during this pass may show a loss that markLost has not seen. changePhases logs its errors.
 	mayExpire := m.isController(state) && m.cache.Confirmed() && m.markLost(ctx, state) == nil

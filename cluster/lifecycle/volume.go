@@ -62,7 +62,7 @@ func (m *Manager) Removed(name string, id meta.UUID) bool {
 	if t := state.Topics[id]; t != nil {
 		return t.Phase != assignment.Active && !restoring(t)
 	}
-	return activeByName(state, name) != nil
+	return slices.ContainsFunc(m.index.Named(state, name), func(t *assignment.Topic) bool { return t.Phase == assignment.Active })
 }
 
 // NamesInUse returns the ids that keep another topic from taking these names. A removed topic does
@@ -70,14 +70,13 @@ func (m *Manager) Removed(name string, id meta.UUID) bool {
 func (m *Manager) NamesInUse(sorted []string) map[string]meta.UUID {
 	state := m.log.Current()
 	names := map[string]meta.UUID{}
-	for _, t := range state.Topics {
-		if _, asked := slices.BinarySearch(sorted, t.Name); !asked {
-			continue
-		}
-		if t.Phase == assignment.Active || restoring(t) {
-			names[t.Name] = t.ID
-		} else if r := t.Removal; r != nil && len(r.Undropped) > 0 && m.age(r.At) < removalShardWait && names[t.Name].IsZero() {
-			names[t.Name] = t.ID
+	for _, name := range sorted {
+		for _, t := range m.index.Named(state, name) {
+			if t.Phase == assignment.Active || restoring(t) {
+				names[name] = t.ID
+			} else if r := t.Removal; r != nil && len(r.Undropped) > 0 && m.age(r.At) < removalShardWait && names[name].IsZero() {
+				names[name] = t.ID
+			}
 		}
 	}
 	return names

@@ -103,11 +103,8 @@ func (q *queue) rescan() {
 
 // changedTopics calls visit for the topics of next that differ from previous, which may be nil.
 func changedTopics(previous, next *assignment.State, visit func(*assignment.Topic)) {
-	if previous == next {
-		return
-	}
-	for id, topic := range next.Topics {
-		if previous == nil || previous.Topics[id] != topic {
+	for id := range assignment.ChangedTopics(previous, next) {
+		if topic := next.Topics[id]; topic != nil {
 			visit(topic)
 		}
 	}

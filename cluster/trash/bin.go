@@ -196,13 +196,27 @@ func (b *Bin) Items() iter.Seq[Item] {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		for _, it := range b.items {
-			described := it.entry.Item()
-			described.Restoring, described.Purging = it.restoring, it.purging
-			if !yield(described) {
+			if !yield(it.describe()) {
 				return
 			}
 		}
 	}
+}
+
+// ItemsNamed returns the items of the topics that had this name.
+func (b *Bin) ItemsNamed(name string) (items []Item) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, id := range b.byName[name] {
+		items = append(items, b.items[id].describe())
+	}
+	return items
+}
+
+func (it *item) describe() Item {
+	described := it.entry.Item()
+	described.Restoring, described.Purging = it.restoring, it.purging
+	return described
 }
 
 // Offsets returns the committed offsets of an entry.

@@ -34,10 +34,10 @@ func (e *Entry) Item() Item {
 	return Item{ID: e.ID(), Name: e.Name(), Partitions: e.Partitions(), RemovedAt: e.RemovedAt, SizeBytes: e.SizeBytes, Keep: e.SetAside || e.Keep || e.Declared}
 }
 
-// Assigned yields the topics that a cluster's assignment has in the trash.
-func Assigned(state *assignment.State) iter.Seq[Item] {
+// Assigned yields those of a cluster's topics that are in the trash.
+func Assigned(topics iter.Seq[*assignment.Topic]) iter.Seq[Item] {
 	return func(yield func(Item) bool) {
-		for _, t := range state.Topics {
+		for t := range topics {
 			if t.Phase != assignment.Trashed {
 				continue
 			}
