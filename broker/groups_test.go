@@ -374,7 +374,7 @@ func TestDeletedTopicTakesItsOffsets(t *testing.T) {
 			t.Fatal(code)
 		}
 	}
-	topicEvents{b}.TopicRemoved("t", servedID(b, "t"))
+	topicEvents{b}.TopicsRemoved(map[string][16]byte{"t": servedID(b, "t")})
 	testutil.Await(t, "the groups have gone with their only offsets", func() bool {
 		return len(call[*kmsg.ListGroupsResponse](t, b, testSession(), kmsg.NewPtrListGroupsRequest()).Groups) == 0
 	})

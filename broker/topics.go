@@ -57,11 +57,9 @@ func (e topicEvents) PartitionRemoved(p *served.Partition) {
 	}
 }
 
-func (e topicEvents) TopicRemoved(name string, id meta.UUID) {
-	e.broker.coordinators.TopicRemoved(name, id)
-}
+func (e topicEvents) TopicsRemoved(ids map[string][16]byte) { e.broker.coordinators.TopicsRemoved(ids) }
 
-func (e topicEvents) TopicDestroyed(id meta.UUID) { e.broker.coordinators.TopicDestroyed(id) }
+func (e topicEvents) TopicsDestroyed(ids [][16]byte) { e.broker.coordinators.TopicsDestroyed(ids) }
 
 func (e topicEvents) TopicsLoaded() {
 	e.broker.coordinators.TopicsLoaded()

@@ -1,6 +1,9 @@
 package coordinators
 
 import (
+	"context"
+	"log/slog"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -34,11 +37,13 @@ func (c *Coordinators) deleteGroups(r *codec.Request, request *kmsg.DeleteGroups
 	ids := unique(request.Groups)
 	response := kmsg.NewPtrDeleteGroupsResponse()
 	response.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(ids))
+	caller := r.Caller()
 	all := newGather(len(ids), func() { r.Respond(response) })
 	for i, id := range ids {
 		done := func(code int16) {
 			if code == 0 {
-				c.logger.Info("a request deleted a group", "group", id, r.Caller())
+				c.logger.LogAttrs(context.Background(), slog.LevelInfo, "a request deleted a group",
+					slog.String("group", id), caller)
 			}
 			all.part(func() { response.Groups[i] = deletedGroup(id, code) })
 		}

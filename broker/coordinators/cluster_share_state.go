@@ -94,23 +94,27 @@ func (c *cluster) confirmShareLeader(key share.Key, leaderEpoch int32, done func
 	}
 }
 
-func (c *cluster) deleted(id meta.UUID) bool {
-	topic := c.Log.Current().Topics[id]
+func (c *cluster) deleted(id meta.UUID) bool { return isDeleted(c.Log.Current(), id) }
+
+func isDeleted(state *assignment.State, id meta.UUID) bool {
+	topic := state.Topics[id]
 	return topic != nil && topic.Phase == assignment.Deleted
 }
 
 // dropDeletedShareState tells the shards when a topic has become Deleted. One that loads later looks for itself.
 func (c *cluster) dropDeletedShareState(ctx context.Context) {
-	var told map[meta.UUID]bool
+	told := &assignment.State{}
 	for {
-		assigned, deleted, news := c.Log.Current(), map[meta.UUID]bool{}, false
-		for id, topic := range assigned.Topics {
-			if topic.Phase == assignment.Deleted {
-				deleted[id], news = true, news || !told[id]
+		assigned := c.Log.Current()
+		var news [][16]byte
+		for id := range assignment.ChangedTopics(told, assigned) {
+			if isDeleted(assigned, id) && !isDeleted(told, id) {
+				news = append(news, id)
 			}
 		}
-		if told = deleted; news {
-			c.coordinators.shares.dropTopics(func(id [16]byte) bool { return deleted[id] })
+		told = assigned
+		if len(news) > 0 {
+			c.coordinators.TopicsDestroyed(news)
 		}
 		select {
 		case <-c.Log.Changed(assigned.Version):

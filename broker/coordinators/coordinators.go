@@ -14,6 +14,7 @@ import (
 	"kaas/codec"
 	"kaas/coord"
 	"kaas/coord/group"
+	"kaas/coord/share"
 	"kaas/coord/txn"
 	"kaas/internal/budget"
 	"kaas/internal/limits"
@@ -178,9 +179,8 @@ func (c *Coordinators) PartitionRemoved(topic string, partition int32) {
 	}
 }
 
-// TopicRemoved is told after PartitionRemoved of all partitions.
-func (c *Coordinators) TopicRemoved(name string, id meta.UUID) {
-	topics := map[string][16]byte{name: id}
+// TopicsRemoved is told the ids by name, after PartitionRemoved of all partitions. It keeps the map.
+func (c *Coordinators) TopicsRemoved(topics map[string][16]byte) {
 	c.tellGroups(func(m *group.Machine, t *coord.Turn) { m.TopicsDeleted(t, topics) })
 }
 
@@ -194,7 +194,7 @@ func (c *Coordinators) TopicsLoaded() {
 // called on the goroutines of the shards.
 func (c *Coordinators) DropDeletedTopics(deleted func(meta.UUID) bool) {
 	c.shares.deletedTopics.Store(&deleted)
-	c.shares.dropTopics(c.shares.deleted)
+	c.shares.tellOfDeletion(func(m *share.Machine, t *coord.Turn) { m.DropTopics(t, c.shares.deleted) })
 	c.tellGroups(func(m *group.Machine, t *coord.Turn) {
 		m.DropDeletedTopics(t, func(id [16]byte) bool { return deleted(id) })
 	})

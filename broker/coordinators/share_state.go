@@ -87,15 +87,16 @@ func (s *shareState) deleted(id [16]byte) bool {
 	return (s.c.mode.deleted(id) || deleted != nil && (*deleted)(id)) && s.c.topics.TopicByID(id) == nil
 }
 
-// TopicDestroyed deletes the state of a topic's share partitions. The state stays while the topic is in the trash.
-func (c *Coordinators) TopicDestroyed(id meta.UUID) {
-	c.shares.dropTopics(func(other [16]byte) bool { return other == id })
+// TopicsDestroyed deletes the state of the topics' share partitions, which stays while a topic is in
+// the trash. It keeps the slice.
+func (c *Coordinators) TopicsDestroyed(ids [][16]byte) {
+	c.shares.tellOfDeletion(func(m *share.Machine, t *coord.Turn) { m.TopicsDestroyed(t, ids) })
 }
 
-func (s *shareState) dropTopics(deleted func([16]byte) bool) {
+func (s *shareState) tellOfDeletion(run func(*share.Machine, *coord.Turn)) {
 	for _, shard := range s.shards.Shards() {
 		s.shards.Post(shard, coord.Event[*share.Machine]{
-			Run: func(m *share.Machine, t *coord.Turn) { m.DropTopics(t, deleted) },
+			Run: run,
 			Refused: func(err error) {
 				if !errors.Is(err, coord.ErrNotCoordinator) { // else the next load looks for them
 					s.c.logger.Warn("a share coordinator was not notified of deleted topics, and keeps their state", "shard", shard, "error", err)

@@ -90,8 +90,8 @@ type noCoordinators struct{}
 
 func (noCoordinators) PartitionAdded(*served.Partition)   {}
 func (noCoordinators) PartitionRemoved(*served.Partition) {}
-func (noCoordinators) TopicRemoved(string, meta.UUID)     {}
-func (noCoordinators) TopicDestroyed(meta.UUID)           {}
+func (noCoordinators) TopicsRemoved(map[string][16]byte)  {}
+func (noCoordinators) TopicsDestroyed([][16]byte)         {}
 func (noCoordinators) TopicsLoaded()                      {}
 
 func (noCoordinators) SaveOffsets(context.Context, map[meta.UUID]string) (map[meta.UUID][]meta.CommittedOffset, error) {

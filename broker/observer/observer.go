@@ -83,11 +83,12 @@ type Listener interface {
 	// PartitionRemoved is called after a view without the partition is published, and before its log
 	// is deleted.
 	PartitionRemoved(*served.Partition)
-	// TopicRemoved asks to drop the committed offsets of a topic. It follows PartitionRemoved for all
-	// its partitions. Like TopicDestroyed, it is called only on a standalone broker.
-	TopicRemoved(name string, id meta.UUID)
-	// TopicDestroyed says that a topic is deleted or purged, and cannot be restored.
-	TopicDestroyed(id meta.UUID)
+	// TopicsRemoved asks to drop the committed offsets of topics, whose ids are given by name. It follows
+	// PartitionRemoved for all their partitions. Like TopicsDestroyed, it is called only on a standalone
+	// broker, and may keep its argument.
+	TopicsRemoved(ids map[string][16]byte)
+	// TopicsDestroyed says that topics are deleted or purged, and cannot be restored.
+	TopicsDestroyed(ids [][16]byte)
 	// TopicsLoaded is called once, when the first complete list of topics is served.
 	TopicsLoaded()
 }

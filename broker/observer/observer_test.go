@@ -178,8 +178,10 @@ func (l recordingListener) PartitionRemoved(p *served.Partition) {
 		l.harness.Catalog.TopicByID(p.TopicID) != nil, l.harness.Store.Get(p.TopicName, p.Index) == p.Log)
 }
 
-func (l recordingListener) TopicRemoved(name string, id meta.UUID) {
-	l.calls <- fmt.Sprintf("topic %s %d", name, id[0])
+func (l recordingListener) TopicsRemoved(ids map[string][16]byte) {
+	for name, id := range ids {
+		l.calls <- fmt.Sprintf("topic %s %d", name, id[0])
+	}
 }
 
 func (l recordingListener) TopicsLoaded() { l.calls <- "loaded" }

@@ -88,7 +88,7 @@ func (s *standalone) moveOffsetsToEntry(entry *trash.Entry) {
 	err := s.bin.Put(entry.WithOffsets(append(offsets[id], s.trashedOffsets(id)...)))
 	s.warnOfRetry("a trash entry cannot be written", err)
 	if complete && err == nil {
-		s.Listener.TopicRemoved(entry.Name(), id)
+		s.Listener.TopicsRemoved(map[string][16]byte{entry.Name(): id})
 	}
 }
 
@@ -99,16 +99,24 @@ func (s *standalone) flushTrash() {
 // retire does steps 2 and 3, and deletes the topics that do not go into the trash.
 func (s *standalone) retire(c *change) {
 	s.writeTrashEntries(c.removed)
+	removed := map[string][16]byte{} // a change has each name once
+	var destroyed [][16]byte
 	for _, t := range c.removed {
 		s.bin.SetRestoring(t.ID, false)
 		c.announceRemoved(t)
 		if t.keepOffsets {
 			continue
 		}
-		s.Listener.TopicRemoved(t.Name, t.ID)
+		removed[t.Name] = t.ID
 		if t.fate == deleteLogs {
-			s.Listener.TopicDestroyed(t.ID)
+			destroyed = append(destroyed, t.ID)
 		}
+	}
+	if len(removed) > 0 {
+		s.Listener.TopicsRemoved(removed)
+	}
+	if len(destroyed) > 0 {
+		s.Listener.TopicsDestroyed(destroyed)
 	}
 	s.deleteLogs(c.removed)
 	s.setAsideDrained()
@@ -375,9 +383,9 @@ func (b binStore) Purge(item trash.Item, done func()) error {
 	}
 	err := b.Bin.Purge(item.ID, s.Clock(), func() (err error) {
 		if s.Catalog.Topic(item.Name) == nil { // a topic that was set aside has left its offsets behind
-			s.Listener.TopicRemoved(item.Name, item.ID)
+			s.Listener.TopicsRemoved(map[string][16]byte{item.Name: item.ID})
 		}
-		s.Listener.TopicDestroyed(item.ID)
+		s.Listener.TopicsDestroyed([][16]byte{item.ID})
 		for partition := range item.Partitions {
 			err = errors.Join(err, s.Store.Purge(item.Name, item.ID, partition))
 		}

@@ -48,7 +48,7 @@ func (g *group) recount() {
 
 	bytes -= g.offsets.pendingBytes
 	g.mostBytes = max(g.mostBytes, bytes)
-	halved := bytes < g.mostBytes/2
+	halved := bytes < g.mostBytes/2 && !g.deleting
 	if halved {
 		g.mostBytes = bytes
 		g.offsets.shrink()

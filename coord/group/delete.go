@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"kaas/coord"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,7 +36,9 @@ func (m *Machine) removeGroup(t *coord.Turn, g *group, done func(code int16)) {
 	if g.recorded {
 		tombstones = append(tombstones, groupTombstone(id))
 	}
+	g.deleting = true
 	m.emitTombstones(t, g, append(tombstones, g.membership.tombstones()...))
+	g.deleting = false
 	if classic, ok := g.membership.(*classicGroup); ok {
 		classic.dropPending(t) // as in Kafka
 	}
@@ -44,11 +48,20 @@ func (m *Machine) removeGroup(t *coord.Turn, g *group, done func(code int16)) {
 
 // offsetTombstones delete those committed offsets of the topics for which drop is true.
 func (g *group) offsetTombstones(topics []string, drop func(topic string, partition int32, o offset) bool) (tombstones []coord.Record) {
+	var keys []byte // the keys of a topic share one allocation
 	for _, topic := range topics {
-		for _, partition := range g.offsets.partitions(topic) {
-			if drop(topic, partition, *g.offsets.topics[topic][partition]) {
-				tombstones = append(tombstones, offsetTombstone(g.id, topic, partition))
+		partitions, stored := g.offsets.partitions(topic), g.offsets.topics[topic]
+		for i, partition := range partitions {
+			if !drop(topic, partition, *stored[partition]) {
+				continue
 			}
+			if keyBytes := offsetKeyBytes(g.id, topic); cap(keys) < keyBytes {
+				left := min(len(partitions)-i, groupTombstonesPerBatch)
+				keys, tombstones = make([]byte, 0, left*keyBytes), slices.Grow(tombstones, left)
+			}
+			keys = appendOffsetKey(keys, g.id, topic, partition)
+			tombstones = append(tombstones, coord.Record{Key: slices.Clip(keys)})
+			keys = keys[len(keys):]
 		}
 	}
 	return tombstones

@@ -24,7 +24,7 @@ const (
 	mapKeyBytes     = 48 // a name in a map
 
 	offsetBytes      = 116
-	offsetTopicBytes = 220
+	offsetTopicBytes = 260
 	offsetMapBytes   = 256
 	markBytes        = 48
 	transactionBytes = 700 // the maps for one producer's pending offsets

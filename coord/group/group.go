@@ -29,6 +29,8 @@ type group struct {
 	entitledBytes int64
 	// mostBytes is its largest size since its maps were made, without pending offsets.
 	mostBytes int64
+	// deleting is set while all its tombstones are replayed, when copying its maps would be wasted.
+	deleting bool
 }
 
 // membership is the part of a group that depends on its protocol. A request that only one
@@ -112,6 +114,9 @@ func install[T membership](m *Machine, id string, newType func(*group) T) T {
 	typed, ok := lookup[T](m, id)
 	if !ok {
 		g := m.groupOrNew(id)
+		if s, wasShare := g.membership.(*shareGroup); wasShare {
+			m.unlistShareTopics(s)
+		}
 		typed = newType(g)
 		typed.measured().storedBytes = epochsBytes
 		g.membership = typed

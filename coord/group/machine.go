@@ -21,6 +21,7 @@ type Machine struct {
 	groups map[string]*group
 	// mostGroups since the map was made; a map never gives memory back by itself.
 	mostGroups int
+	users      topicUsers
 
 	usage usage
 	// replaying is set until Loaded. No timer is armed before then.
@@ -41,6 +42,10 @@ type Machine struct {
 	// validRegex is the last expression that checkRegex accepted; one heartbeat asks several times.
 	validRegex string
 }
+
+// topicUsers has, by topic name, the groups with a committed or pending offset of the topic, and the
+// share groups with state for it. The deletion of a topic visits only those.
+type topicUsers = coord.Index[string, *group]
 
 // NewMachine returns an empty machine.
 func NewMachine(config *Config) *Machine {
@@ -94,7 +99,7 @@ func (m *Machine) Unloaded(err error) {
 		}
 	}
 	m.failStateChanges(code)
-	m.groups = nil
+	m.groups, m.users = nil, topicUsers{}
 }
 
 // ErrorCode is what a client is told when coord could not handle its request.
@@ -126,7 +131,7 @@ func (m *Machine) groupOrNew(id string) *group {
 	g := m.groups[id]
 	if g == nil {
 		g = &group{id: id, usage: &m.usage}
-		g.offsets.keyBytes = longIDBytes(id)
+		g.offsets = offsets{keyBytes: longIDBytes(id), users: &m.users, group: g}
 		m.usage.add(1, 0)
 		g.membership = m.newClassicGroup(g)
 		m.groups[id] = g

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -35,6 +36,10 @@ type offsets struct {
 
 	committedBytes, pendingBytes int64
 	keyBytes                     int64 // see longIDBytes
+
+	// users has group once for each topic in topics and in each map of pending.
+	users *topicUsers
+	group *group
 }
 
 func (o *offsets) void() bool { return len(o.topics) == 0 && len(o.pending) == 0 }
@@ -101,6 +106,7 @@ func (o *offsets) endPending(producerID int64, commit bool) {
 				o.set(topic, partition, *value)
 			}
 		}
+		o.users.Remove(topic, o.group)
 	}
 }
 
@@ -116,6 +122,9 @@ func (o *offsets) hasPending(topic string, partition int32) bool {
 
 // pendingOnly lists the partitions of which only open transactions have an offset.
 func (o *offsets) pendingOnly() []topicPartition {
+	if len(o.pending) == 0 {
+		return nil
+	}
 	var only []topicPartition
 	for _, producerID := range slices.Sorted(maps.Keys(o.pending)) {
 		for _, topic := range slices.Sorted(maps.Keys(o.pending[producerID])) {
@@ -146,9 +155,19 @@ type topicPartition struct {
 }
 
 // topicNames in order; so are partitions. Replies and tombstones are made in it.
-func (o *offsets) topicNames() []string { return slices.Sorted(maps.Keys(o.topics)) }
+func (o *offsets) topicNames() []string { return sortedKeys(o.topics) }
 
-func (o *offsets) partitions(topic string) []int32 { return slices.Sorted(maps.Keys(o.topics[topic])) }
+func (o *offsets) partitions(topic string) []int32 { return sortedKeys(o.topics[topic]) }
+
+// sortedKeys allocates once, where slices.Sorted grows its result.
+func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
+	keys := make([]K, 0, len(m))
+	for key := range m {
+		keys = append(keys, key)
+	}
+	slices.Sort(keys)
+	return keys
+}
 
 // put returns by how many bytes topics has grown.
 func (o *offsets) put(topics map[string]map[int32]*offset, topic string, partition int32, value offset) int64 {
@@ -157,6 +176,7 @@ func (o *offsets) put(topics map[string]map[int32]*offset, topic string, partiti
 	if partitions == nil {
 		partitions = map[int32]*offset{}
 		topics[topic] = partitions
+		o.users.Add(topic, o.group)
 		bytes += offsetTopicBytes + textBytes(topic)
 	}
 	if old := partitions[partition]; old != nil {
@@ -170,14 +190,16 @@ func (o *offsets) put(topics map[string]map[int32]*offset, topic string, partiti
 
 // take deletes an offset, and returns by how many bytes topics has shrunk.
 func (o *offsets) take(topics map[string]map[int32]*offset, topic string, partition int32) int64 {
-	old := topics[topic][partition]
+	partitions := topics[topic]
+	old := partitions[partition]
 	if old == nil {
 		return 0
 	}
 	bytes := old.bytes() + o.keyBytes
-	delete(topics[topic], partition)
-	if len(topics[topic]) == 0 {
+	delete(partitions, partition)
+	if len(partitions) == 0 {
 		delete(topics, topic)
+		o.users.Remove(topic, o.group)
 		bytes += offsetTopicBytes + textBytes(topic)
 	}
 	return bytes

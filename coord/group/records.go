@@ -26,9 +26,15 @@ const (
 	groupMetadataValue          = 3
 )
 
-func offsetKey(group, topic string, partition int32) []byte {
+func offsetKeyBytes(group, topic string) int { return 2 + 2 + len(group) + 2 + len(topic) + 4 }
+
+func appendOffsetKey(to []byte, group, topic string, partition int32) []byte {
 	key := kmsg.OffsetCommitKey{Version: keyOffsetCommit, Group: group, Topic: topic, Partition: partition}
-	return key.AppendTo(make([]byte, 0, 2+2+len(group)+2+len(topic)+4))
+	return key.AppendTo(to)
+}
+
+func offsetKey(group, topic string, partition int32) []byte {
+	return appendOffsetKey(make([]byte, 0, offsetKeyBytes(group, topic)), group, topic, partition)
 }
 
 func groupKey(group string) []byte {

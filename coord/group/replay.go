@@ -82,7 +82,13 @@ func replayKeyed[T keyedGroup](
 
 func (m *Machine) replayOffset(r *coord.Record) error {
 	var key kmsg.OffsetCommitKey
-	if err := key.ReadFrom(r.Key); err != nil {
+	var err error
+	if r.Value == nil {
+		err = key.UnsafeReadFrom(r.Key) // nothing keeps the names of a tombstone
+	} else {
+		err = key.ReadFrom(r.Key)
+	}
+	if err != nil {
 		return fmt.Errorf("group: offset commit key: %w", err)
 	}
 	contain.Point("coordinator replay", key.Group)

@@ -11,19 +11,13 @@ import (
 // SaveOffsets passes done the committed offsets of all groups for these topics, by topic id.
 func (m *Machine) SaveOffsets(t *coord.Turn, topics map[meta.UUID]string, done func(map[meta.UUID][]meta.CommittedOffset, error)) {
 	saved := map[meta.UUID][]meta.CommittedOffset{}
-	ids := make(map[string][]meta.UUID, len(topics))
 	for id, name := range topics {
-		ids[name] = append(ids[name], id)
-	}
-	for _, g := range m.groups {
-		for name, partitions := range g.offsets.topics {
-			for _, id := range ids[name] {
-				for partition, o := range partitions {
-					if sameTopic(o.topicID, id) {
-						saved[id] = append(saved[id], meta.CommittedOffset{
-							Group: g.id, Partition: partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
-						})
-					}
+		for g := range m.users.Values(name) {
+			for partition, o := range g.offsets.topics[name] {
+				if sameTopic(o.topicID, id) {
+					saved[id] = append(saved[id], meta.CommittedOffset{
+						Group: g.id, Partition: partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
+					})
 				}
 			}
 		}
@@ -33,9 +27,9 @@ func (m *Machine) SaveOffsets(t *coord.Turn, topics map[meta.UUID]string, done f
 
 // HasPendingOffsets reports whether an open transaction has an offset of one of these topics.
 func (m *Machine) HasPendingOffsets(topics map[meta.UUID]string) bool {
-	for _, g := range m.groups {
-		for _, pending := range g.offsets.pending {
-			for _, name := range topics {
+	for _, name := range topics {
+		for g := range m.users.Values(name) {
+			for _, pending := range g.offsets.pending {
 				if len(pending[name]) > 0 {
 					return true
 				}

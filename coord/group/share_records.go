@@ -58,9 +58,20 @@ func (m *Machine) decodeShare(key grouplog.Key, value []byte) (func(*shareGroup)
 	default:
 		v, err := grouplog.ReadShareTopics(value)
 		return func(s *shareGroup) {
+			for _, topic := range v {
+				m.users.Add(topic.Name, s.group)
+			}
+			m.unlistShareTopics(s)
 			s.topics, s.hadTopics = v, true
 			s.targetsChecked, s.stateChecked = false, false
 		}, err
+	}
+}
+
+// unlistShareTopics takes the topics of a share group out of m.users, before they are replaced or go.
+func (m *Machine) unlistShareTopics(s *shareGroup) {
+	for _, topic := range s.topics {
+		m.users.Remove(topic.Name, s.group)
 	}
 }
 
@@ -79,6 +90,7 @@ func (m *Machine) shareMember(s *shareGroup, id string) *shareMember {
 func (m *Machine) forgetShare(s *shareGroup, key grouplog.Key) {
 	switch key.Kind {
 	case grouplog.KindShareGroup:
+		m.unlistShareTopics(s)
 		s.membership = m.newClassicGroup(s.group)
 	case grouplog.KindShareMember:
 		if mem := s.members[key.Item]; mem != nil {

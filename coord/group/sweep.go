@@ -1,6 +1,7 @@
 package group
 
 import (
+	"maps"
 	"slices"
 
 	"kaas/coord"
@@ -17,7 +18,7 @@ const (
 	groupSweeps = 16
 )
 
-// sweeps are walks over all groups that write tombstones, in turns of bounded
+// sweeps are walks over groups that write tombstones, in turns of bounded
 // size. The ids are taken when a walk begins; groups that are made later are the
 // next walk's business.
 type sweeps struct {
@@ -30,11 +31,11 @@ type sweep struct {
 	visit func(t *coord.Turn, g *group) (tombstones []coord.Record)
 }
 
-func (m *Machine) begin(t *coord.Turn, visit func(t *coord.Turn, g *group) []coord.Record) {
-	if len(m.groups) == 0 {
+func (m *Machine) begin(t *coord.Turn, ids []string, visit func(t *coord.Turn, g *group) []coord.Record) {
+	if len(ids) == 0 {
 		return
 	}
-	m.sweeps.queue = append(m.sweeps.queue, sweep{ids: m.sortedIDs(), visit: visit})
+	m.sweeps.queue = append(m.sweeps.queue, sweep{ids: ids, visit: visit})
 	if !m.sweeps.timer.Active() {
 		m.sweep(t)
 	}
@@ -72,7 +73,7 @@ func (m *Machine) sweep(t *coord.Turn) {
 func (m *Machine) checkRetention(t *coord.Turn) {
 	t.Schedule(&m.retention, clock.AddMillis(t.NowMs, m.config.RetentionCheckIntervalMs))
 	m.transactions.expire(t.NowMs)
-	m.begin(t, m.expire)
+	m.begin(t, m.sortedIDs(), m.expire)
 }
 
 // expire writes tombstones for what the retention has reached (KIP-211), and for
@@ -118,8 +119,15 @@ func (m *Machine) expired(t *coord.Turn, g *group, topic string, partition int32
 // TopicsDeleted removes the offsets of topics that are gone, ids by name. When a
 // topic of the same name exists by now, its offsets have another id and stay.
 func (m *Machine) TopicsDeleted(t *coord.Turn, topics map[string][16]byte) {
-	m.begin(t, func(_ *coord.Turn, g *group) []coord.Record {
-		names := slices.DeleteFunc(g.offsets.topicNames(), func(name string) bool { _, deleted := topics[name]; return !deleted })
+	used := map[string][]string{} // the deleted topics of each group
+	for name := range topics {
+		for g := range m.users.Values(name) {
+			used[g.id] = append(used[g.id], name)
+		}
+	}
+	m.begin(t, slices.Sorted(maps.Keys(used)), func(_ *coord.Turn, g *group) []coord.Record {
+		names := used[g.id]
+		slices.Sort(names)
 		tombstones := m.endOffsets(g, names, func(topic string, id [16]byte) bool { return sameTopic(id, topics[topic]) })
 		// What an open transaction has for such a topic must not count when it commits.
 		for _, p := range g.offsets.pendingOnly() {
@@ -147,7 +155,7 @@ func (m *Machine) DropDeletedTopics(t *coord.Turn, deleted func(id [16]byte) boo
 }
 
 func (m *Machine) dropOffsets(t *coord.Turn, drop func(topic string, id [16]byte) bool) {
-	m.begin(t, func(_ *coord.Turn, g *group) []coord.Record {
+	m.begin(t, m.sortedIDs(), func(_ *coord.Turn, g *group) []coord.Record {
 		tombstones := m.endOffsets(g, g.offsets.topicNames(), drop)
 		return append(tombstones, g.dropShareTopics(drop)...)
 	})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"slices"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,7 +32,9 @@ type Machine struct {
 	config      MachineConfig
 	entries     map[Key]*entry
 	mostEntries int
-	memory      *coord.Account
+	// byTopic has the keys of entries.
+	byTopic coord.Index[[16]byte, groupPartition]
+	memory  *coord.Account
 	pruning
 
 	unreadable      int64
@@ -42,6 +45,12 @@ type Machine struct {
 	key, value []byte
 	records    [1]coord.Record
 	replayed   State
+}
+
+// groupPartition is a Key without its topic.
+type groupPartition struct {
+	group     string
+	partition int32
 }
 
 // NewMachine returns a machine without state. One that only replays needs no MachineConfig.
@@ -191,8 +200,20 @@ func (m *Machine) emit(t *coord.Turn, recordType int16, key Key, value []byte) *
 
 // DropTopics deletes the state of each topic for which deleted is true.
 func (m *Machine) DropTopics(t *coord.Turn, deleted func(topicID [16]byte) bool) {
-	for key := range m.entries {
-		if deleted(key.TopicID) {
+	var ids [][16]byte
+	for id := range m.byTopic.Keys() {
+		if deleted(id) {
+			ids = append(ids, id)
+		}
+	}
+	m.TopicsDestroyed(t, ids)
+}
+
+// TopicsDestroyed deletes the state of these topics, and visits no other.
+func (m *Machine) TopicsDestroyed(t *coord.Turn, ids [][16]byte) {
+	for _, id := range ids {
+		for _, p := range slices.Collect(m.byTopic.Values(id)) {
+			key := Key{Group: p.group, TopicID: id, Partition: p.partition}
 			_ = m.emit(t, snapshotRecord, key, nil) // logged
 		}
 	}

@@ -263,3 +263,24 @@ func BenchmarkSixteenWrites(b *testing.B) {
 		write()
 	}
 }
+
+func TestDestroyedTopicsLoseOnlyTheirState(t *testing.T) {
+	t.Parallel()
+	s := newShard(t)
+	for i := range 60 {
+		key := Key{Group: fmt.Sprint("g", i/6), TopicID: [16]byte{byte(i % 3)}, Partition: int32(i % 2)}
+		s.send(&StateRequest{Op: OpInitialize, Key: key}, func(State, *kerr.Error) {})
+	}
+	asked := 0
+	s.turn(func(m *Machine, turn *coord.Turn) {
+		m.TopicsDestroyed(turn, [][16]byte{{1}})
+		m.DropTopics(turn, func(id [16]byte) bool {
+			asked++
+			return id == [16]byte{2}
+		})
+	})
+	left := slices.Collect(maps.Keys(s.steps.Machine.entries))
+	if asked != 2 || len(left) != 20 || slices.ContainsFunc(left, func(k Key) bool { return k.TopicID != [16]byte{} }) {
+		t.Errorf("asked about %d topics, want 2; left are %v", asked, left)
+	}
+}

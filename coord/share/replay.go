@@ -20,9 +20,9 @@ type entry struct {
 	damage error
 }
 
-// Estimates of the heap. An entry includes its place in the map and in the list of a pruning.
+// Estimates of the heap. An entry includes its place in the map, the index and the list of a pruning.
 const (
-	entryHeapBytes = 220
+	entryHeapBytes = 280
 	batchHeapBytes = 24
 	// spareBatches is the unused capacity that an entry may always keep.
 	spareBatches = 16
@@ -53,8 +53,9 @@ func (m *Machine) Replay(r *coord.Record) error {
 	e, known := m.entries[key]
 	beforeBytes := e.bytes(key)
 	if r.Value == nil {
-		if recordType == snapshotRecord {
+		if recordType == snapshotRecord && known {
 			delete(m.entries, key)
+			m.byTopic.Remove(key.TopicID, groupPartition{key.Group, key.Partition})
 			coord.ShrinkSparse(&m.entries, &m.mostEntries)
 			m.memory.Add(-beforeBytes, 0)
 		}
@@ -64,6 +65,7 @@ func (m *Machine) Replay(r *coord.Record) error {
 		key.Group = strings.Clone(key.Group)
 		e = &entry{State: State{StartOffset: NoOffset, CompleteCount: -1}}
 		m.entries[key] = e
+		m.byTopic.Add(key.TopicID, groupPartition{key.Group, key.Partition})
 	}
 	value := &m.replayed
 	snapshotEpoch, err := readValue(&kbin.Reader{Src: r.Value}, recordType, value)
