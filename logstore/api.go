@@ -21,7 +21,7 @@ type Options struct {
 	FS                           vfs.FS   // nil: the operating system (or memory when InMemory)
 	Logger                       *slog.Logger
 	OpenFiles                    int64   // how many .log files may be open before those of sealed segments are closed; 0: limits.OpenFiles, and not more
-	NumRecoveryThreadsPerDataDir int     // num.recovery.threads.per.data.dir; 0: 2
+	NumRecoveryThreadsPerDataDir int     // num.recovery.threads.per.data.dir; 0: recoveryThreads
 	BrokerID                     int32   // node.id, written to meta.properties
 	ClusterID                    string  // "": taken from meta.properties, or made
 	FlushWorkers                 int     // parallel fdatasync calls of one group commit; 0: flushWorkers

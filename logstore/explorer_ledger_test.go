@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
+	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 )
@@ -40,6 +41,10 @@ type ledger struct {
 	// arm begins the crash points after the first commit. Deep ones take so long that later records
 	// may all be written before they are acknowledged.
 	arm sync.Once
+	// resumes gives the starts after a crash a journal too.
+	resumes bool
+	// lostPages says that the page cache has bytes of the log a that no sync writes.
+	lostPages bool
 }
 
 type ledgerLog struct {
@@ -181,9 +186,10 @@ func (l *ledger) check(clone *vfs.Mem) error {
 		}
 		lagging = lagging || end < g.toldAtCrash
 	}
-	// Every other start that has to extend a file finds the volume full.
+	// Every other start that has to extend a file finds the volume full. Lost pages need space
+	// for a copy.
 	var full atomic.Bool
-	full.Store(lagging && l.onlyInJournal.Add(1)%2 == 0)
+	full.Store(lagging && l.onlyInJournal.Add(1)%2 == 0 && !l.lostPages)
 	return l.recover(&vfs.Faulty{FS: clone, Before: refuseGrowth(clone, full.Load)}, true, func(s *Store) error {
 		defer full.Store(false)
 		// What a start serves is durable, although it came from the page cache.
@@ -209,13 +215,21 @@ func (l *ledger) check(clone *vfs.Mem) error {
 // recover starts a store, verifies its logs, and calls then before it stops the store.
 func (l *ledger) recover(fsys vfs.FS, killed bool, then func(*Store) error) (err error) {
 	said := new(logBuffer)
-	s, err := Open(context.Background(), Options{
+	o := Options{
 		Dirs: l.dirs, FS: fsys, Cleaner: byHand, ProbeIntervalMs: -1, Logger: slog.New(slog.NewTextHandler(said, nil)),
-	})
+	}
+	if l.resumes {
+		o.JournalBytes, o.ReopenIntervalMs = smallJournal, 1
+	}
+	s, err := Open(context.Background(), o)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close(context.Background())) }()
+	if l.lostPages { // the write-back takes that log offline for a moment
+		awaitWriteBack(l.t, s.dirs[0].Commits)
+		testutil.Eventually(l.t, s.Get("a", 0).Err)
+	}
 	for _, g := range l.logs {
 		p := s.Get(g.topic, 0)
 		if p == nil {

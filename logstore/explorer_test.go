@@ -199,6 +199,8 @@ func TestCrashExplorer(t *testing.T) {
 		{"deletion of remote segments", exploreRemoteDeletion, false}, {"deletion of remote segments, journal", exploreRemoteDeletion, true},
 		{"clean stop and start", exploreStop, false}, {"clean stop and start, journal", exploreStop, true},
 		{"recovery", exploreRecovery, false}, {"recovery, journal", exploreRecovery, true},
+		{"resumed journal", exploreResume(onlyJournaled), true},
+		{"resumed journal, failed write-back", exploreResume(failedWriteBack), true},
 		{"recovery in place", exploreInPlace, false}, {"recovery in place, journal", exploreInPlace, true},
 		{"split syncs, journal", exploreSplitSyncs, true},
 		{"rolls in waves, journal", exploreRollsInWaves, true},

@@ -68,13 +68,25 @@ func (d *unwrittenDisk) expectOnDisk(name string) {
 	}
 }
 
+// crashAndWriteBack also does what a start leaves to the write-back and the retrier.
+func (d *unwrittenDisk) crashAndWriteBack() {
+	d.t.Helper()
+	d.crash()
+	awaitWriteBack(d.t, d.s.dirs[0].Commits)
+	for _, p := range d.s.All() {
+		if p.Offline() {
+			testutil.Must(d.t, p.recoverInPlace())
+		}
+	}
+}
+
 var severalBlocks = strings.Repeat("v", 10_000)
 
 func TestRecordsInUnwrittenBlocksAreKept(t *testing.T) {
 	t.Parallel()
 	for how, restore := range map[string]func(*unwrittenDisk, *Partition){
 		"in place":     func(d *unwrittenDisk, p *Partition) { testutil.Must(d.t, p.recoverInPlace()) },
-		"crash":        func(d *unwrittenDisk, _ *Partition) { d.crash() },
+		"crash":        func(d *unwrittenDisk, _ *Partition) { d.crashAndWriteBack() },
 		"orderly stop": func(d *unwrittenDisk, _ *Partition) { d.restart() },
 	} {
 		for flush, messages := range map[string]int64{"journal": 1, "relaxed": 1 << 40} {

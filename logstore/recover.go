@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 
 	"kaas/internal/parallel"
 	"kaas/internal/vfs"
@@ -61,13 +62,21 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 	}
 	progress := logStartProgress(s.logger, d.path, len(tasks))
 	defer progress.stop()
+	st.JournalStays = s.mayResume(d, st.Journal)
+	var obstacle error // to going on with the journal
+	var irregular atomic.Bool
 	workers := parallel.NewGroup(s.options.NumRecoveryThreadsPerDataDir)
+	if st.JournalStays {
+		workers.Go(func() { obstacle = st.Journal.ConfirmEnd() })
+	}
 	for _, t := range tasks {
 		if ctx.Err() != nil {
 			break
 		}
 		workers.Go(func() {
-			s.openPartition(d, t.Key, t.Path, &st)
+			if !s.openPartition(d, t.Key, t.Path, &st) {
+				irregular.Store(true)
+			}
 			progress.opened.Add(1)
 		})
 	}
@@ -77,6 +86,15 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 			err = errors.Join(err, st.Journal.Close())
 		}
 		return len(tasks), err
+	}
+	if st.JournalStays {
+		st.JournalStays = false // for the partitions that are tried again later
+		if obstacle == nil && (irregular.Load() || missingErr != nil) {
+			obstacle = errIrregular
+		}
+		if s.resumeJournal(d, st.Journal, obstacle) {
+			return len(tasks), nil
+		}
 	}
 	if missingErr != nil {
 		s.logger.Error("the commit journal is kept for a missing partition, and not used meanwhile; "+
@@ -157,7 +175,8 @@ func (s *Store) waitingForSpace(d *logDir) (logs []commit.Log) {
 }
 
 // openPartition recovers one directory and puts it in the map; a failure takes only this partition down.
-func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *volume.State) {
+// intact says that its files now have all records that it ever acknowledged.
+func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *volume.State) (intact bool) {
 	p := s.newPartition(d, key, path)
 	found, stats, err := d.opener.Open(&p.Log, recovery.AtStart, st.Known(key, d.UsedByKafka))
 	if err == nil && stats.Losses > 0 {
@@ -173,7 +192,7 @@ func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *vo
 	if other := s.Get(key.Topic, key.Partition); err == nil && other != nil {
 		err = fmt.Errorf("the partition is in %s, too, and is served from neither: move one of them away", other.Path())
 		p.Close()
-		if found.Unwritten == nil {
+		if found.Unwritten == nil && found.Replayed == nil {
 			recovered := *st
 			recovered.Journal = nil // what it had is in the files
 			st = &recovered
@@ -184,7 +203,8 @@ func (s *Store) openPartition(d *logDir, key checkpoint.Key, path string, st *vo
 		if was == nil || was.err.Error() != s.broken[key].err.Error() { // it is tried again and again
 			s.logger.Error("partition not opened", "dir", path, "error", err)
 		}
-		return
+		return false
 	}
 	s.publish(key, p)
+	return stats.Losses == 0 && stats.SetAsideBytes == 0 && found.Unwritten == nil
 }

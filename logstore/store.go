@@ -33,6 +33,11 @@ const (
 	// for the disk; a journalling file system folds parallel calls into one journal commit, so more is better up to
 	// the number of partitions that are written at the same time.
 	flushWorkers = 64
+	// recoveryThreads is how many logs of a directory are recovered at once by default. They mostly
+	// wait for small reads, of which a rented volume serves many in the time of one.
+	recoveryThreads = 32
+	// filesPerRecovery of the limit for open files allow one of them.
+	filesPerRecovery = 32
 	// reclaimBusyMs is for how long after a commit another one is expected.
 	reclaimBusyMs = 250
 )
@@ -228,7 +233,7 @@ func setDefaults(o *Options) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.NumRecoveryThreadsPerDataDir <= 0 {
-		o.NumRecoveryThreadsPerDataDir = 2
+		o.NumRecoveryThreadsPerDataDir = int(min(max(o.OpenFiles/filesPerRecovery, 2), recoveryThreads))
 	}
 	if o.FlushWorkers <= 0 {
 		o.FlushWorkers = flushWorkers

@@ -27,17 +27,19 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 	s.listener = &storeListener{}
 	options := logstore.Options{
 		Dirs: dirs, Logger: s.logger, InMemory: inMemory, Listener: s.listener, Memory: &s.memory,
-		OpenFiles:                    int64(budget.ProcessDescriptors().LogFiles()),
-		NumRecoveryThreadsPerDataDir: int(s.config.NumRecoveryThreadsPerDataDir),
-		BrokerID:                     s.config.NodeID,
-		ClusterID:                    s.config.ClusterID,
-		ProducerIDExpirationMs:       int64(s.config.ProducerIDExpirationMs),
-		RetentionCheckIntervalMs:     s.config.RetentionIntervalMs(),
-		InitialDelayMs:               s.config.FirstRetentionMs(),
-		CheckpointIntervalMs:         s.config.CheckpointIntervalMs(),
-		WholeSyncs:                   !s.config.LogFlushSplitEnable,
-		Cleaner:                      s.cleanerOptions(),
-		MoveMaxBytesPerSecond:        1, // moves that a stop interrupted wait for the rate of brokerConfigChanged
+		OpenFiles:                int64(budget.ProcessDescriptors().LogFiles()),
+		BrokerID:                 s.config.NodeID,
+		ClusterID:                s.config.ClusterID,
+		ProducerIDExpirationMs:   int64(s.config.ProducerIDExpirationMs),
+		RetentionCheckIntervalMs: s.config.RetentionIntervalMs(),
+		InitialDelayMs:           s.config.FirstRetentionMs(),
+		CheckpointIntervalMs:     s.config.CheckpointIntervalMs(),
+		WholeSyncs:               !s.config.LogFlushSplitEnable,
+		Cleaner:                  s.cleanerOptions(),
+		MoveMaxBytesPerSecond:    1, // moves that a stop interrupted wait for the rate of brokerConfigChanged
+	}
+	if s.config.IsSet("num.recovery.threads.per.data.dir") {
+		options.NumRecoveryThreadsPerDataDir = int(s.config.NumRecoveryThreadsPerDataDir)
 	}
 	if err := s.mode.prepareStore(ctx, s, &options); err != nil {
 		return err

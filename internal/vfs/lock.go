@@ -22,7 +22,7 @@ const (
 	// one. Lock keeps that size, and the bytes after the first LockPIDBytes.
 	MarkedLockBytes = 32
 	LockPIDBytes    = 15
-	// MarkName is an empty file that repeats the mark, for a lock file that is missing or empty. Lock
+	// MarkName is a file that repeats the mark, for a lock file that is missing or empty. Lock
 	// gives the mark back to such a lock file.
 	MarkName = "kaas-dirty"
 )

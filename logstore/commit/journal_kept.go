@@ -30,10 +30,40 @@ func (v *Pipeline) KeepUntilSynced(c *journal.Contents, logs []Log) {
 	}
 }
 
-// Start begins the background work of KeepUntilSynced, when the store has opened.
+// Resume goes on with the journal that a start has replayed. members are all logs that it has
+// entries of. Call it before the first commit.
+//
+// Each of them counts as needing the older half up to its end. That half is the next to be reused,
+// so this protects their entries in both.
+func (v *Pipeline) Resume(j *journal.Journal, members []*Member) {
+	v.takeTurn()
+	defer v.turn.Unlock()
+	held := make(map[*Member]Point, len(members))
+	for _, m := range members {
+		m.journalID = j.ID()
+		held[m] = m.log.End()
+	}
+	size := j.Size(j.Active())
+	v.mu.Lock()
+	v.state, v.journal, v.lastBlock = JournalReady, j, j.Sequence()
+	v.held[1-j.Active()] = held
+	v.active = activeHalf{since: v.Clock(), usedBytes: size - j.Room(), dueBytes: size}
+	v.mu.Unlock()
+	v.checkSpace(0)
+}
+
+// Start begins the background work of KeepUntilSynced or Resume, when the store has opened.
 func (v *Pipeline) Start() {
 	if len(v.keptFor) > 0 {
 		v.workers.Go(v.outliveKept)
+	}
+	v.takeTurn()
+	defer v.turn.Unlock()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.state == JournalReady && !v.busy {
+		older := 1 - v.journal.Active()
+		v.startWorker(func() { v.prepareHalf(older, 0) })
 	}
 }
 

@@ -41,21 +41,22 @@ func FindUnreachable(fsys vfs.FS, dir string) (name string, position int64, err 
 		}
 	}
 	for i, f := range files {
-		if at, err := findNewer(f, newest); at >= 0 || err != nil {
+		if at, err := findNewer(f, 0, newest); at >= 0 || err != nil {
 			return names[i], at, err
 		}
 	}
 	return "", 0, nil
 }
 
-// findNewer returns the position of an intact block after the end of c, or -1.
-func findNewer(f vfs.File, c chain) (int64, error) {
+// findNewer returns the position of an intact block after the end of c, or -1. It looks from a
+// position on.
+func findNewer(f vfs.File, from int64, c chain) (int64, error) {
 	size, err := f.Size()
 	if err != nil {
 		return -1, err
 	}
 	head := make([]byte, headerBytes)
-	for at := int64(0); size-at >= headerBytes; at += Alignment {
+	for at := from; size-at >= headerBytes; at += Alignment {
 		if _, err := f.ReadAt(head, at); err != nil {
 			return -1, err
 		}

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"unique"
 
@@ -25,6 +23,7 @@ type Contents struct {
 	older   int                // the half that was written first
 	entries [2]map[key]*packed // by half
 	extents [2]extent
+	newest  chain // the one with the last block, without its entries
 	// Blocks is how many there are, Torn whether one follows that does not hold, as a crash leaves it.
 	Blocks int
 	Torn   bool
@@ -67,6 +66,8 @@ type extent struct {
 	found     bool
 	sizeBytes int64
 	id        uint64 // of its blocks; 0: it has none
+	// lastAt is the position of the chain's last block, and usedBytes that of the next.
+	lastAt, usedBytes int64
 	// cut says that the file ends inside its chain. In a log directory a half is never empty, a block
 	// is written only where the file has synced room for it, and only forgets use the last page.
 	cut bool
@@ -102,6 +103,7 @@ func Load(fsys vfs.FS, dir string, last uint64) (*Contents, error) {
 		if h.first != 0 {
 			c.Blocks += int(h.last - h.first + 1)
 			c.Torn = h.torn
+			c.newest = chain{last: h.last, id: h.id, extent: h.extent}
 		}
 	}
 	c.extents = [2]extent{chains[0].extent, chains[1].extent}
@@ -174,7 +176,9 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 			c.first = h.sequence
 		}
 		c.last, c.extent.id = h.sequence, h.id
+		c.extent.lastAt = at
 		at += pad(int64(h.length))
+		c.extent.usedBytes = at
 	}
 	c.extent.cut = at != size || !forgot
 	return c, nil
@@ -183,89 +187,6 @@ func readHalf(f vfs.File, half int, last uint64) (c chain, err error) {
 // Has says that there are bytes of a partition.
 func (c *Contents) Has(topic string, partition int32) bool {
 	return len(c.entriesOf(topic, partition)) > 0
-}
-
-// Apply writes what belongs to records beyond the offset after into the segments of a partition's directory, and syncs them.
-// A segment that is gone, or the directory of another topic id, needs nothing. It may be done again.
-// It reads the bytes back from the disk, and replaces a file that lacks them with a copy.
-// If the volume has no space for the log's last batches, the error carries them for the recovery.
-func (c *Contents) Apply(topic string, partition int32, id [16]byte, after int64, file func(baseOffset int64) string) (bytes int64, err error) {
-	var f vfs.File
-	var expected vfs.ExpectedBytes
-	logger := cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	base, size := int64(-1), int64(0)
-	done := func() error {
-		if f == nil {
-			return nil
-		}
-		err := f.Datasync()
-		err = errors.Join(err, f.Close())
-		f = nil
-		if err != nil {
-			return err
-		}
-		return vfs.EnsureOnDisk(c.fs, logger, file(base), expected)
-	}
-	synced := func(e stored) bool { return e.EndOffset <= after }
-	entries := slices.DeleteFunc(c.Of(topic, partition, id).entries, synced)
-	var skipped []stored
-	defer func() { reportSkipped(logger, skipped, file) }()
-	for i, e := range entries {
-		if e.BaseOffset != base {
-			if err := done(); err != nil {
-				return bytes, err
-			}
-			base = e.BaseOffset
-			expected = vfs.ExpectedBytes{}
-			if f, err = c.fs.OpenFile(file(base), 0); errors.Is(err, fs.ErrNotExist) {
-				f = nil
-				continue
-			}
-			if err != nil {
-				return bytes, err
-			}
-			if size, err = f.Size(); err != nil {
-				return bytes, errors.Join(err, f.Close())
-			}
-		}
-		if f == nil {
-			continue
-		}
-		written, err := c.copy(f, file(base), size, &e, &expected)
-		if rest, ok := errors.AsType[*UnwrittenError](err); ok {
-			if err := errors.Join(c.addLater(rest, size, entries[i:]), done(), c.sync()); err != nil {
-				return bytes, err
-			}
-			return bytes, rest
-		}
-		if err != nil {
-			return bytes, errors.Join(err, f.Close())
-		}
-		if !written {
-			c.stale.Add(1)
-			skipped = append(skipped, e)
-			continue
-		}
-		bytes += int64(e.n)
-		size = max(size, e.Position+int64(e.n))
-	}
-	return bytes, done()
-}
-
-// copy writes an entry to its place, and adds it to want. False: it does not belong there.
-func (c *Contents) copy(f vfs.File, name string, size int64, e *stored, want *vfs.ExpectedBytes) (written bool, err error) {
-	b := make([]byte, e.n)
-	if _, err := c.files[e.half].ReadAt(b, e.at); err != nil {
-		return false, err
-	}
-	if belongs, err := belongs(f, size, e.Position, b); !belongs || err != nil {
-		return false, err
-	}
-	if err := writeUnlessThere(c.fs, f, name, b, e.Position); err != nil {
-		return false, err
-	}
-	want.Add(e.Position, b)
-	return true, nil
 }
 
 // sync makes the last block durable before its records are served from it. A process that was

@@ -210,6 +210,13 @@ func FindLoss(fsys vfs.FS, dir string, c *Contents) (*Loss, error) {
 				loss.Replaced = append(loss.Replaced, filepath.Join(dir, Names[half]))
 			}
 		}
+		earlier, err := c.precedesResume(fsys, dir)
+		if err != nil {
+			return nil, fmt.Errorf("cannot check the commit journal: %w", err)
+		}
+		if earlier && len(loss.Replaced) == 0 {
+			loss.Replaced = []string{filepath.Join(dir, Names[c.newestHalf()])}
+		}
 	}
 	if len(loss.Files()) == 0 {
 		return nil, nil

@@ -50,6 +50,9 @@ func NewState(l *Log, dir *LogDir, found *recovery.Result, mode recovery.Mode) (
 		s.seals = append(s.seals, seal)
 	}
 	s.Writer = segment.NewWriter(segments[found.Active()], found.Active().SinceIndexBytes)
+	if found.Replayed != nil {
+		segments[found.Active()].NoteReplayed(found.Replayed)
+	}
 	if rest := found.Unwritten; rest != nil {
 		if err := s.Writer.RestoreBuffer(dir.Commits.Tails, TailOwner{Log: l}, rest); err != nil {
 			return nil, err
@@ -110,6 +113,7 @@ func (x Exclusive) Adopt(s *State) error {
 	l.failure.Store(nil)
 	l.mu.Unlock()
 
+	l.namesUnsynced = l.namesUnsynced || s.Found.Replayed != nil
 	l.Env.Segments.DropSpare(spare)
 	for _, g := range old {
 		g.Release()
@@ -145,6 +149,9 @@ func (s *State) install(l *Log) (old []*segment.Segment) {
 	synced := found.EndOffset
 	if found.Unwritten != nil { // the rest is only in the commit journal and in memory
 		synced = found.Unwritten.FirstOffset()
+	}
+	if found.Replayed != nil {
+		synced = found.Replayed.SyncedOffset
 	}
 	l.end.Reset(end, synced, found.DirUnsynced)
 	l.commits.Join(s.Dir.Commits)

@@ -78,6 +78,9 @@ func freeAhead(f vfs.File, sizeBytes int64) error {
 // log is what any crash leaves, and is dropped. Anything else may have been acknowledged: it is
 // set aside first, under a name that keeps its offsets from being used again.
 func (s *scanner) cutTail(i int, reason error) error {
+	if err := s.log.syncReplayed(); err != nil {
+		return err
+	}
 	g := s.log.Segments[i]
 	f, err := s.dir.open(g)
 	if err != nil {
@@ -176,6 +179,9 @@ func (s *scanner) dropAfter(i int) error {
 // leaves one, and producers then send the missing batches again. If the later batches were served, a
 // producer's records would be reordered or duplicated.
 func (s *scanner) setAsideAfter(i int) (moved bool, err error) {
+	if err := s.log.syncReplayed(); err != nil {
+		return false, err
+	}
 	for _, g := range s.log.Segments[i+1:] {
 		name, err := s.dir.renameAside(g)
 		if err != nil {

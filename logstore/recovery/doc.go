@@ -14,7 +14,8 @@
 //  4. Report acknowledged offsets that no segment has (losses.go), and fill them (placeholder.go).
 //  5. Replay batch headers for the producers, leader epochs and transaction indexes (replay.go).
 //  6. If the log has lost its end, place a gap, so that no offset is used twice (gaps.go).
-//  7. Sync what was scanned, and read it back from the disk (settle.go).
+//  7. Sync what was scanned, and read it back from the disk (settle.go). If the log ends with
+//     the journal's batches and the journal stays in use, its write-back does that later.
 //
 // Every step can be repeated after a crash. Damage below the recovery point is never cut: the
 // recovery fails, and its error names the repair. docs/dev/formats/operations.md says what a crash

@@ -103,6 +103,8 @@ type Known struct {
 
 	UsedByKafka bool              // Apache Kafka has run on the log directory
 	Journal     *journal.Contents // the log directory's commit journal; nil: there is none
+	// JournalStays lets the recovery leave the journal's batches unsynced; see Result.Replayed.
+	JournalStays bool
 }
 
 // For returns what applies to the log with a topic id. See Describes.

@@ -17,9 +17,11 @@ import (
 // earlier start has kept of it. rest is Served.Unwritten.
 func (l *draft) applyJournals(rest *journal.UnwrittenError) (err error) {
 	d := l.dir
-	apply := func(c *journal.Contents) (int64, error) {
+	apply := func(c *journal.Contents) (bytes int64, err error) {
 		file := func(base int64) string { return d.file(base, layout.LogSuffix) }
-		return c.Apply(d.plan.Key.Topic, d.plan.Key.Partition, d.plan.TopicID, l.RecoveryPoint, file)
+		entries := c.Of(d.plan.Key.Topic, d.plan.Key.Partition, d.plan.TopicID)
+		bytes, l.Replayed, err = entries.Replay(l.RecoveryPoint, file, d.plan.mayStayUnsynced())
+		return bytes, err
 	}
 	if d.plan.Journal != nil {
 		n, err := apply(d.plan.Journal)
@@ -49,6 +51,28 @@ func (l *draft) applyJournals(rest *journal.UnwrittenError) (err error) {
 		d.logger.Info("records recovered from the saved part of the commit journal", "dir", d.path, "bytes", n)
 	}
 	return err
+}
+
+// mayStayUnsynced returns the file whose sync can wait for the journal's write-back, or "". The
+// offsets of a mirror, or of a log with gaps, do not show which entries follow a sync.
+func (p *Plan) mayStayUnsynced() string {
+	if !p.JournalStays || p.Kept != nil || p.Mirror != nil || len(p.Gaps.Ranges) > 0 || len(p.Segments) == 0 {
+		return ""
+	}
+	return p.Segments[len(p.Segments)-1].File
+}
+
+// syncReplayed makes l.Replayed durable in its file. That must precede any repair of the file.
+func (l *draft) syncReplayed() error {
+	r := l.Replayed
+	if r == nil {
+		return nil
+	}
+	l.Replayed = nil
+	if err := l.closeSegments(); err != nil { // the name may get another file
+		return err
+	}
+	return r.Sync()
 }
 
 // overlayUnwritten lets the rest of the recovery see l.Unwritten in its file.

@@ -45,6 +45,9 @@ type Result struct {
 	DirUnsynced bool
 	// Unwritten are the last batches of the log, if a full volume has kept them out of the file.
 	Unwritten *journal.UnwrittenError
+	// Replayed are the last batches of the log, if they are in its file but durable only in the
+	// journal. The directory may then need a sync before the recovery point moves.
+	Replayed *journal.Replayed
 	// UnrecordedLoss are lost offsets that a full volume has kept out of kaas-lost.
 	UnrecordedLoss checkpoint.LostRange
 }

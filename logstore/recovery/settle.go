@@ -56,7 +56,7 @@ func (s *scanner) expectOnDisk(g *Segment, v batch.View, position int64) {
 	}
 }
 
-// settle makes durable what the recovery has found and changed.
+// settle makes durable what the recovery has found and changed, except for l.Replayed.
 func (l *draft) settle(in *Input, snapshots snapshotUse) error {
 	d := l.dir
 	if in.Mode == InPlace && in.Served.Relaxed {
@@ -64,10 +64,18 @@ func (l *draft) settle(in *Input, snapshots snapshotUse) error {
 			return err
 		}
 	}
+	if l.repaired || l.DirUnsynced || len(snapshots.outside) > 0 {
+		if err := l.syncReplayed(); err != nil {
+			return err
+		}
+	}
 	if err := l.pruneSnapshots(snapshots); err != nil || l.clean {
 		return err
 	}
 	for _, g := range l.Segments {
+		if l.Replayed != nil && g == l.Active() {
+			continue
+		}
 		if l.unsynced && g.EndOffset > l.RecoveryPoint || l.repaired || g.zerosCut {
 			if err := d.syncAndReadBack(g); err != nil {
 				return err
@@ -83,7 +91,10 @@ func (l *draft) settle(in *Input, snapshots snapshotUse) error {
 	}
 	// A killed process may have rolled without syncing the name, which is all that holds the log end.
 	justRolled := l.Active().SizeBytes == 0 && l.EndOffset > 0
-	if l.unsynced || justRolled || l.DirUnsynced || len(snapshots.outside) > 0 {
+	// The journal names only files whose names are durable. But the killed process may have just
+	// replaced a file that says where the log starts.
+	namesCanWait := l.Replayed != nil && l.RecordedStart == 0 && !d.plan.Tiered
+	if l.unsynced && !namesCanWait || justRolled || l.DirUnsynced || len(snapshots.outside) > 0 {
 		if err := d.fs.SyncDir(d.path); err != nil {
 			return err
 		}

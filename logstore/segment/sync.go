@@ -4,6 +4,8 @@ import (
 	"os"
 
 	"kaas/internal/vfs"
+	"kaas/logstore/journal"
+	"kaas/logstore/layout"
 )
 
 var pageBytes = int64(os.Getpagesize())
@@ -29,11 +31,35 @@ func (g *Segment) Sync() error {
 	if err := g.Buffer().Err(); err != nil {
 		return err
 	}
+	if err := g.checkReplayed(); err != nil {
+		return err
+	}
 	g.writtenTo.Store(size)
 	if err := g.end.check(f, size); err != nil {
 		return err
 	}
 	return g.Txns.Sync()
+}
+
+// NoteReplayed says that a recovery has left the end of a segment unsynced. Nobody uses g yet.
+func (g *Segment) NoteReplayed(r *journal.Replayed) {
+	g.Unsynced = true
+	g.writtenTo.Store(r.Position)
+	g.replayed.Store(new(r.Expected))
+}
+
+// checkReplayed follows a sync. The previous process may have met a failed write-back, after which
+// the sync of the same pages can succeed without writing them. An error is that of a failed sync.
+func (g *Segment) checkReplayed() error {
+	expected := g.replayed.Load()
+	if expected == nil {
+		return nil
+	}
+	if err := vfs.CheckOnDisk(g.env.fs, g.Path(layout.LogSuffix), *expected); err != nil {
+		return err
+	}
+	g.replayed.Store(nil)
+	return nil
 }
 
 // SyncEnd lets the file end where the log does, and makes that and the transaction index durable.
@@ -96,6 +122,9 @@ func (g *Segment) SyncWritten() error {
 		return err
 	}
 	if err := f.SyncWritten(); err != nil {
+		return err
+	}
+	if err := g.checkReplayed(); err != nil {
 		return err
 	}
 	if err := g.end.check(f, g.writtenTo.Load()); err != nil {

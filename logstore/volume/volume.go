@@ -147,6 +147,9 @@ const EndNumbers = 9
 
 // State is what the files of a directory say about the last stop.
 type State struct {
+	// JournalStays says that the store means to go on with Journal, instead of removing it.
+	JournalStays bool
+
 	Clean          bool
 	RecoveryPoints map[checkpoint.Key][]int64
 	LogStarts      map[checkpoint.Key][]int64
@@ -223,7 +226,7 @@ func (st *State) Known(key checkpoint.Key, usedByKafka bool) recovery.Known {
 	set(&k.LogStart, st.LogStarts[key])
 	set(&k.CleanedTo, st.CleanedTo[key])
 	if st.Journal != nil && st.Journal.Has(key.Topic, key.Partition) {
-		k.Journal = st.Journal
+		k.Journal, k.JournalStays = st.Journal, st.JournalStays
 	}
 	return k
 }

@@ -132,7 +132,7 @@ var generalKeys = []Key{
 	{Name: "log.mount.check.enable", Type: Boolean, Default: "true", OwnKey: true,
 		Doc: "Whether a start is refused if a log directory is on a mount that can lose acknowledged records. With false, the broker only warns. See docs/durability.md."},
 	{Name: "num.recovery.threads.per.data.dir", Type: Int, Default: "2", check: words(1), Dynamic: true, AtStart: true,
-		Doc: "Number of partitions per data directory that are opened and recovered in parallel."},
+		Doc: "Number of partitions per data directory that are opened and recovered in parallel. Unless it is set, kaas takes up to 32."},
 	{Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", check: atLeast(1),
 		Doc: "How often retention looks for segments to delete, in milliseconds."},
 	{Name: "log.initial.task.delay.ms", Type: Long, Default: "30000", check: atLeast(0),
