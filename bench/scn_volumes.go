@@ -45,9 +45,9 @@ func volumeScenarios() []scenario {
 
 // sustainedScenarios are all that volumeOptions apply to.
 func sustainedScenarios() []scenario {
-	restart := onKaas("kaas", recoverFromCut)
+	restart := onKaas("kaas", recoverTwice)
 	return append(slices.Concat(volumeScenarios(), readmeScenarios()),
-		scenario{cloudRecoveryScenario, "a start after a power failure under the load of cloud-wide, against --base", 150, 0,
+		scenario{cloudRecoveryScenario, "starts after a power failure and kill -9 under the load of cloud-wide, against --base", 240, 0,
 			onCloud(comparing([]string{goals.RecoveryTime}, onBase(restart), restart))},
 		scenario{takeoverScenario, "three brokers: SIGKILL of one after the load of cloud-wide, against --base", 130, 0,
 			comparing([]string{goals.TakeoverTime}, onBase(oneTakeover()), oneTakeover())},
@@ -56,22 +56,37 @@ func sustainedScenarios() []scenario {
 		scenario{soakScenario, "the load of cloud-wide with retention: drift of latency, memory and descriptors", 1800, 0, onCloud(soak)})
 }
 
-// recoverFromCut measures from exec until every partition answers, with an empty page cache.
-func recoverFromCut(o options, s *subject, config [][2]string) ([]reading, error) {
+// recoverTwice measures a start with an empty page cache, and after more load one after kill -9.
+func recoverTwice(o options, s *subject, config [][2]string) ([]reading, error) {
 	if err := s.newTopic(wideLoad.partitions, config); err != nil {
 		return nil, err
 	}
+	cold, err := recoverAfter(o, s, goals.RecoveryTime, o.cloud.CutPower, o.cloud.Remount)
+	if err != nil {
+		return nil, err
+	}
+	keepPower := func() error { return nil }
+	warm, err := recoverAfter(o, s, goals.RestartTime, keepPower, keepPower)
+	return append(cold, warm[0]), err
+}
+
+// recoverAfter kills the broker under load, and measures from exec until every partition answers.
+func recoverAfter(o options, s *subject, name string, cut, restore func() error) ([]reading, error) {
 	plan := wideLoad.plan(o, s)
+	earlier, err := awaitEndOffsets(o.ctx, s.address, plan.Topic)
+	if err != nil {
+		return nil, err
+	}
 	plan.WarmUp, plan.Duration = 0, plan.Duration+time.Minute
 	ctx, stop := context.WithCancel(o.ctx)
 	defer stop()
-	cutErr := errors.New("the load ended before the power failed")
+	cutErr := errors.New("the load ended before the crash")
 	result, loadErr := generator.Run(ctx, plan, func(p generator.Point) {
 		if ctx.Err() != nil || p.Second < o.Volume.LoadTime.Seconds() {
 			return
 		}
 		if p.Failed == 0 {
-			cutErr = o.cloud.CutPower()
+			cutErr = cut()
 		}
 		s.Kill()
 		stop()
@@ -79,7 +94,7 @@ func recoverFromCut(o options, s *subject, config [][2]string) ([]reading, error
 	if cutErr != nil { // otherwise the load has failed as it must
 		return nil, errors.Join(cutErr, loadErr)
 	}
-	if err := o.cloud.Remount(); err != nil {
+	if err := restore(); err != nil {
 		return nil, err
 	}
 	before := rig.DeviceRead(s.dir)
@@ -90,11 +105,12 @@ func recoverFromCut(o options, s *subject, config [][2]string) ([]reading, error
 		return nil, err
 	}
 	records, err := awaitEndOffsets(o.ctx, s.address, plan.Topic)
+	records -= earlier
 	if err == nil && records < result.Summary.Acked {
 		err = fmt.Errorf("%d records were acknowledged, and only %d recovered", result.Summary.Acked, records)
 	}
 	return []reading{
-		{goals.RecoveryTime, "s", time.Since(s.Started).Seconds(), ""},
+		{name, "s", time.Since(s.Started).Seconds(), ""},
 		{"read by recovery", "MB", float64(rig.DeviceRead(s.dir)-before) / 1e6, ""},
 	}, err
 }

@@ -30,6 +30,18 @@ var targets = []target{
 	ratioTarget(MirrorCPU, CPUPerGB, MirrorMakerSide, 0.25),
 	ratioTarget(MirrorMemory, MirrorPeakMemory, SmallBacklogSide, 1.1),
 	{
+		words:    "time to recover ≤ 4 s in cloud-recovery",
+		scenario: regexp.MustCompile("^cloud-recovery$"),
+		name:     RecoveryTime,
+		bound:    4,
+	},
+	{
+		words:    "time to restart after kill -9 ≤ 2 s in cloud-recovery",
+		scenario: regexp.MustCompile("^cloud-recovery$"),
+		name:     RestartTime,
+		bound:    2,
+	},
+	{
 		// That allows 16 cores.
 		words:    "no goroutine but an event loop takes more than 6 % of the CPU time",
 		scenario: regexp.MustCompile("^" + Busiest + "(, .*)?$"),

@@ -27,6 +27,7 @@ const (
 // The figures of the sustained scenarios, beside those of the headline.
 const (
 	RecoveryTime = "time to recover"
+	RestartTime  = "time to restart after kill -9"
 	TakeoverTime = "time to take over"
 	RunLength    = "length of the run"
 	Compiling    = "CPU of unsettled JIT compilers"
