@@ -38,6 +38,7 @@ type Options struct {
 	Cleaner                      CleanerOptions
 	Listener                     Listener
 	waves                        commit.Waves         // of tests
+	summariesEveryBytes          int64                // of tests
 	Clock                        func() time.Time     // nil: time.Now. For what outlives the process: timestamps, retention
 	Uptime                       func() time.Duration // nil: by Clock. For how long something takes: it does not jump when somebody sets the clock
 

@@ -60,13 +60,21 @@ func (s *Store) writeCheckpoints(d *logDir, starts map[*partition.Log]int64) err
 	}
 	all := s.All() // with mu, so that no partition is both broken and served
 	s.mu.Unlock()
+	if len(stale) > 0 {
+		if err := s.dropSummaries(d); err != nil {
+			return err
+		}
+	}
 	var here []*Partition
+	var recorded []int64
 	for _, p := range all {
 		if _, arriving := starts[&p.Log]; p.logDir() != d && !arriving {
 			continue
 		}
 		here = append(here, p)
-		if point := p.Progress.RecoveryPoint.Load(); point > 0 {
+		point := p.Progress.RecoveryPoint.Load()
+		recorded = append(recorded, point)
+		if point > 0 {
 			points.Add(p.Topic, p.ID, point)
 		}
 		if start := p.Progress.StartToRecord(max(p.LogStartOffset(), starts[&p.Log])); start > 0 {
@@ -80,6 +88,9 @@ func (s *Store) writeCheckpoints(d *logDir, starts map[*partition.Log]int64) err
 		return errors.Join(err, s.enlistLogStarts(d, here))
 	} else if err != nil {
 		return err
+	}
+	for i, p := range here {
+		p.Progress.RecordedPoint.Store(recorded[i])
 	}
 	s.mu.Lock()
 	for _, key := range stale {

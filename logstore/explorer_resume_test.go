@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -147,4 +148,24 @@ func TestJournalWithEntriesOfNoLogIsReplaced(t *testing.T) {
 	h.partition("t")
 	h.crash()
 	expect(t, h.partition("t"))
+}
+
+// New blocks in the place of a lost one could join the old ones after it to the chain.
+func TestJournalWithUnreachableBlocksIsReplaced(t *testing.T) {
+	t.Parallel()
+	m := recordingVolume(t)
+	h := recorded(t, m, nil)
+	for range 3 {
+		put(t, h.partition("t"), records("x"))
+	}
+	status := h.s.dirs[0].Commits.Status()
+	h.kill()
+	f, err := m.OpenFile("/data/"+journal.Names[0], 0)
+	succeed(t, err)
+	_, err = f.WriteAt(make([]byte, journal.Alignment), status.UsedBytes-2*journal.Alignment)
+	succeed(t, errors.Join(err, f.Close()))
+	h.open()
+	if h.s.dirs[0].Commits.Status().ID == status.ID {
+		t.Error("the journal was resumed")
+	}
 }

@@ -201,6 +201,7 @@ func TestCrashExplorer(t *testing.T) {
 		{"recovery", exploreRecovery, false}, {"recovery, journal", exploreRecovery, true},
 		{"resumed journal", exploreResume(onlyJournaled), true},
 		{"resumed journal, failed write-back", exploreResume(failedWriteBack), true},
+		{"summaries", exploreSummaries, true},
 		{"recovery in place", exploreInPlace, false}, {"recovery in place, journal", exploreInPlace, true},
 		{"split syncs, journal", exploreSplitSyncs, true},
 		{"rolls in waves, journal", exploreRollsInWaves, true},

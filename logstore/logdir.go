@@ -27,6 +27,8 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 	if s.options.JournalBytes == 0 && (vfs.Local(d.Path) || network && s.Shared()) {
 		halfBytes = s.journalHalfBytes()
 	}
+	dir := &logDir{path: d.Path, stale: map[checkpoint.Key]bool{}}
+	dir.summariesDueBytes.Store(s.options.summariesEveryBytes)
 	commits := commit.NewPipeline(commit.PipelineOptions{
 		FS:        s.fs,
 		Dir:       d.Path,
@@ -41,9 +43,11 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 		Workers:   s.options.FlushWorkers,
 		Network:   network,
 		Tails:     segment.NewTailWriter(segment.TailOptions{Memory: s.memory.Tails, Network: network}),
+
+		WrittenBack: func(halfBytes int64) { s.halfWrittenBack(dir, halfBytes) },
 	})
 	s.segments.SetPacer(d.Path, commits)
-	dir := &logDir{LogDir: partition.NewLogDir(s.env, d, commits), path: d.Path, stale: map[checkpoint.Key]bool{}}
+	dir.LogDir = partition.NewLogDir(s.env, d, commits)
 	dir.OnCephFS = vfs.OnCephFS(d.Path)
 	dir.PollsWriteBack = !network && vfs.SplitsSyncs(s.options.FS, d.Path)
 	dir.staleNames = !vfs.VolumeAt(s.fs, d.Path).Local && !dir.OnCephFS

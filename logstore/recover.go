@@ -63,6 +63,9 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 	progress := logStartProgress(s.logger, d.path, len(tasks))
 	defer progress.stop()
 	st.JournalStays = s.mayResume(d, st.Journal)
+	if st.JournalStays {
+		s.readSummaries(d, &st, present)
+	}
 	var obstacle error // to going on with the journal
 	var irregular atomic.Bool
 	workers := parallel.NewGroup(s.options.NumRecoveryThreadsPerDataDir)
@@ -88,7 +91,7 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 		return len(tasks), err
 	}
 	if st.JournalStays {
-		st.JournalStays = false // for the partitions that are tried again later
+		st.JournalStays, st.Summaries = false, nil // for the partitions that are tried again later
 		if obstacle == nil && (irregular.Load() || missingErr != nil) {
 			obstacle = errIrregular
 		}

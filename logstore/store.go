@@ -107,6 +107,9 @@ type logDir struct {
 	// staleNames says that a lookup may miss what another machine has renamed into the directory.
 	staleNames bool
 
+	// summariesDueBytes is how much the journal takes until the next summaries are written.
+	summariesDueBytes atomic.Int64
+
 	checkpointMu sync.Mutex // serialises rewrites of the checkpoint files
 	// +checklocks:checkpointMu
 	hasCleanedTo bool                    // there is a cleaner-offset-checkpoint
@@ -210,6 +213,7 @@ func setDefaults(o *Options) {
 	orElse(&o.RetentionCheckIntervalMs, 300_000)
 	orElse(&o.CheckpointIntervalMs, 60_000)
 	orElse(&o.InitialDelayMs, 30_000)
+	orElse(&o.summariesEveryBytes, summariesEveryBytes)
 	if o.InMemory {
 		o.ProbeIntervalMs = -1 // there is no disk
 	} else if o.ProbeIntervalMs == 0 {

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -41,6 +42,25 @@ func (c *Epochs) Assign(epoch int32, startOffset int64) {
 	}
 	c.entries = append(c.entries, epochEntry{epoch, startOffset})
 	c.Dirty = true
+}
+
+// epochEntryBytes is the size of an entry of AppendEntries.
+const epochEntryBytes = 12
+
+// AppendEntries appends each epoch as int32, followed by its start offset as int64.
+func (c *Epochs) AppendEntries(b []byte) []byte {
+	for _, e := range c.entries {
+		b = binary.BigEndian.AppendUint32(b, uint32(e.epoch))
+		b = binary.BigEndian.AppendUint64(b, uint64(e.startOffset))
+	}
+	return b
+}
+
+// AssignEntries is Assign for each entry of AppendEntries.
+func (c *Epochs) AssignEntries(b []byte) {
+	for ; len(b) >= epochEntryBytes; b = b[epochEntryBytes:] {
+		c.Assign(int32(binary.BigEndian.Uint32(b)), int64(binary.BigEndian.Uint64(b[4:])))
+	}
 }
 
 // Clone returns a copy that shares nothing with c.

@@ -147,11 +147,15 @@ func (v *Pipeline) filled() float64 {
 func (v *Pipeline) prepareHalf(half int, wantedBytes int64) {
 	v.background.writeBack(v.needed(half), v.filled)
 	v.mu.Lock()
-	grow := v.state == JournalReady && v.free(half)
+	freed := v.state == JournalReady && v.free(half)
 	v.mu.Unlock()
-	if grow {
-		v.reportGrowth(v.growInSteps(half, wantedBytes))
+	if !freed {
+		return
 	}
+	if v.WrittenBack != nil && !v.stopping.Load() {
+		v.WrittenBack(v.journal.Size(half))
+	}
+	v.reportGrowth(v.growInSteps(half, wantedBytes))
 }
 
 // growInSteps grows the inactive half until it has wantedBytes or is needed.

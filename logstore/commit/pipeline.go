@@ -34,6 +34,8 @@ type PipelineOptions struct {
 	Network bool
 	// Tails writes the buffered bytes of the logs. Stop stops it.
 	Tails *segment.TailWriter
+	// WrittenBack is called by the worker after the write-back of a half of this size. It may be nil.
+	WrittenBack func(halfBytes int64)
 }
 
 // Pipeline commits the logs of one log directory. The package comment explains it.

@@ -198,6 +198,9 @@ func remove(fsys vfs.FS, dir string, older int) error {
 	if err := Unmark(fsys, dir); err != nil {
 		return err
 	}
+	if err := RemoveSummaries(fsys, dir); err != nil {
+		return err
+	}
 	for _, half := range []int{older, 1 - older} {
 		if err := vfs.RemoveIfExists(fsys, filepath.Join(dir, Names[half])); err != nil {
 			return err

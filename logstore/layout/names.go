@@ -89,7 +89,7 @@ var OwnNames = map[string]bool{
 	CleanedToName: true, journal.Names[0]: true, journal.Names[1]: true, "bootstrap.checkpoint": true, KnownDirsName: true, ProbeName: true,
 	LocalResourcesName: true, InventoryName: true, KubernetesName: true, IncomingName: true, FenceName: true, SizesName: true,
 	KafkaMetadataName: true, ImportedMetadataName: true, SupersedesName: true, RestoreNoteName: true,
-	SettingsName: true, SchemaIDsName: true,
+	SettingsName: true, SchemaIDsName: true, journal.SummariesName: true,
 }
 
 // SegmentFile is <dir>/<20 digits><suffix>.

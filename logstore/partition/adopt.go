@@ -160,6 +160,7 @@ func (s *State) install(l *Log) (old []*segment.Segment) {
 	l.epochsCopy.Store(l.epochs.Clone())
 
 	l.Progress.RecoveryPoint.Store(found.RecoveryPoint)
+	l.Progress.RecordedPoint.Store(found.RecoveryPoint)
 	l.Progress.RecordedStart.Store(found.RecordedStart)
 	l.Progress.CleanedTo.Store(found.CleanedTo)
 	if found.UnrecordedLoss.To > 0 {

@@ -112,6 +112,8 @@ type Log struct {
 type Progress struct {
 	// RecoveryPoint is the offset below which a recovery may trust the files.
 	RecoveryPoint atomic.Int64
+	// RecordedPoint is the RecoveryPoint in the log directory's checkpoint.
+	RecordedPoint atomic.Int64
 	// RecordedStart is the log start in the partition's own directory.
 	RecordedStart atomic.Int64
 	// DurableStart is a log start that outlives a crash. Package retention.

@@ -10,7 +10,8 @@
 //  1. Finish interrupted compactions (swaps.go).
 //  2. Write what the commit journal holds into the segments (journal.go).
 //  3. Find the end of the log. Take it from a clean stop, or check each batch above the recovery
-//     point (scan.go). Cut a torn end, and keep damaged bytes in .damaged files (cut.go).
+//     point (scan.go) or after a summary (summary.go).
+//     Cut a torn end, and keep damaged bytes in .damaged files (cut.go).
 //  4. Report acknowledged offsets that no segment has (losses.go), and fill them (placeholder.go).
 //  5. Replay batch headers for the producers, leader epochs and transaction indexes (replay.go).
 //  6. If the log has lost its end, place a gap, so that no offset is used twice (gaps.go).

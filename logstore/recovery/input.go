@@ -105,6 +105,7 @@ type Known struct {
 	Journal     *journal.Contents // the log directory's commit journal; nil: there is none
 	// JournalStays lets the recovery leave the journal's batches unsynced; see Result.Replayed.
 	JournalStays bool
+	Summary      *journal.Summary // nil: the journal has none of the partition
 }
 
 // For returns what applies to the log with a topic id. See Describes.

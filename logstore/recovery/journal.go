@@ -17,10 +17,14 @@ import (
 // earlier start has kept of it. rest is Served.Unwritten.
 func (l *draft) applyJournals(rest *journal.UnwrittenError) (err error) {
 	d := l.dir
+	synced := l.RecoveryPoint
+	if s := d.plan.summary(); s != nil {
+		synced = max(synced, s.SyncedOffset)
+	}
 	apply := func(c *journal.Contents) (bytes int64, err error) {
 		file := func(base int64) string { return d.file(base, layout.LogSuffix) }
 		entries := c.Of(d.plan.Key.Topic, d.plan.Key.Partition, d.plan.TopicID)
-		bytes, l.Replayed, err = entries.Replay(l.RecoveryPoint, file, d.plan.mayStayUnsynced())
+		bytes, l.Replayed, err = entries.Replay(synced, file, d.plan.mayStayUnsynced())
 		return bytes, err
 	}
 	if d.plan.Journal != nil {

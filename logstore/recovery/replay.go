@@ -34,6 +34,8 @@ type replayer struct {
 
 	snapshots snapshotUse
 	hasMemory bool // AwaitMemory has returned
+	// summarized is the transaction index of the active segment up to its summary, if that is used.
+	summarized *[]index.AbortedTxn
 }
 
 // snapshotUse is what a replay has learnt about the producer snapshots.
@@ -57,7 +59,7 @@ func (r *replayer) replay() error {
 	if err := r.continueRemote(); err != nil {
 		return err
 	}
-	from = max(from, l.Segments[0].BaseOffset)
+	from = r.useSummary(max(from, l.Segments[0].BaseOffset))
 	below := 0
 	for i, g := range l.Segments {
 		if g.EndOffset <= from && i < len(l.Segments)-1 && !l.needEpochs() {
@@ -150,6 +152,9 @@ func (r *replayer) replaySegment(g *Segment, from int64) error {
 	aborted, before, err := r.dir.keptAborted(g, from)
 	if err != nil {
 		return err
+	}
+	if r.summarized != nil && g == r.log.Active() { // the file may not have been synced that far
+		aborted = *r.summarized
 	}
 	at := g.SizeBytes // only the transaction index is looked at
 	if r.log.needEpochs() {

@@ -143,7 +143,7 @@ func (s *scanner) scan() (changed bool, err error) {
 // ends before its file does, reason says why.
 func (s *scanner) scanSegment(g *Segment, next int64) (end int64, reason, err error) {
 	b := index.NewBuilder(g.BaseOffset, s.in.IndexIntervalBytes)
-	at := s.resume(g, &b)
+	at := s.skipSummarized(g, &b, s.resume(g, &b))
 	end, reason, err = s.scanFrom(g, next, at, &b)
 	if at > 0 && errors.Is(err, errBelowPoint) { // an index led there
 		s.dir.warnIndexRebuilt(g, err)

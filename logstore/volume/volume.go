@@ -149,6 +149,7 @@ const EndNumbers = 9
 type State struct {
 	// JournalStays says that the store means to go on with Journal, instead of removing it.
 	JournalStays bool
+	Summaries    map[checkpoint.Key]*journal.Summary // only with JournalStays
 
 	Clean          bool
 	RecoveryPoints map[checkpoint.Key][]int64
@@ -226,8 +227,9 @@ func (st *State) Known(key checkpoint.Key, usedByKafka bool) recovery.Known {
 	set(&k.LogStart, st.LogStarts[key])
 	set(&k.CleanedTo, st.CleanedTo[key])
 	if st.Journal != nil && st.Journal.Has(key.Topic, key.Partition) {
-		k.Journal, k.JournalStays = st.Journal, st.JournalStays
+		k.Journal = st.Journal
 	}
+	k.JournalStays, k.Summary = st.JournalStays, st.Summaries[key]
 	return k
 }
 
