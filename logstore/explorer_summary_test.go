@@ -222,3 +222,26 @@ func TestDamagedSummariesAreIgnored(t *testing.T) {
 		t.Error(m.h.logs)
 	}
 }
+
+// The transaction index is synced with its log, so a summary can be ahead of it.
+func TestSummaryHasTheUnsyncedAbortedTransactions(t *testing.T) {
+	t.Parallel()
+	volume := recordingVolume(t)
+	h := recorded(t, volume, nil, withSummaries)
+	p := h.partition("t")
+	for id := range int64(2) {
+		p.Files().Sync()
+		put(t, p, produced(id, 0, 0, true, "aborted"))
+		endTxn(t, p, id, 0, false)
+	}
+	awaitWriteBack(t, h.s.dirs[0].Commits)
+	_, err := h.s.writeSummaries(h.s.dirs[0])
+	succeed(t, err)
+	cut, err := volume.Clone(nil)
+	succeed(t, err)
+	defer cut.Close()
+	got, _, err := startAndDescribe(t, cut, p.HighWatermark())
+	if want := describeLog(t, p); got != want || err != nil {
+		t.Errorf("%v; got\n%s\nwant\n%s", err, got, want)
+	}
+}
