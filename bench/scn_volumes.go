@@ -47,7 +47,7 @@ func volumeScenarios() []scenario {
 func sustainedScenarios() []scenario {
 	restart := onKaas("kaas", recoverTwice)
 	return append(slices.Concat(volumeScenarios(), readmeScenarios()),
-		scenario{cloudRecoveryScenario, "starts after a power failure and kill -9 under the load of cloud-wide, against --base", 240, 0,
+		scenario{cloudRecoveryScenario, "starts after a power failure and kill -9 under the load of cloud-wide, against --base", 195, 0,
 			onCloud(comparing([]string{goals.RecoveryTime}, onBase(restart), restart))},
 		scenario{takeoverScenario, "three brokers: SIGKILL of one after the load of cloud-wide, against --base", 130, 0,
 			comparing([]string{goals.TakeoverTime}, onBase(oneTakeover()), oneTakeover())},
