@@ -2,6 +2,7 @@ package batch
 
 import (
 	"encoding/binary"
+	"slices"
 )
 
 // Builder encodes records into one batch. The zero value builds a plain batch; fields may be set at any time before Build.
@@ -58,6 +59,10 @@ func (b *Builder) AppendAt(delta int32, timestampMs int64, key, value []byte, he
 		s = appendBytes(s, h.Value)
 	}
 	b.scratch = s
+	if need := binary.MaxVarintLen32 + len(s); cap(b.records)-len(b.records) < need {
+		// append grows a large slice by a quarter, and would copy each byte five times.
+		b.records = slices.Grow(b.records, max(need, len(b.records)))
+	}
 	b.records = binary.AppendVarint(b.records, int64(len(s)))
 	b.records = append(b.records, s...)
 	b.last = delta
