@@ -5,19 +5,10 @@ package filestore
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
-	"path/filepath"
 
 	"kaas/internal/limits"
-	"kaas/internal/parallel"
-	"kaas/internal/vfs"
 	"kaas/meta"
 )
-
-// resourceBatchWorkers write and sync files of one batch at a time; the reason for
-// so few is that of limits.ObserverEnsureWorkers.
-const resourceBatchWorkers = 2
 
 // Group commit of resource files. Who writes queues its writes and takes writeMu;
 // whoever gets it first does all that wait at that moment as one batch: the new
@@ -57,58 +48,8 @@ const (
 	writeDeletion
 )
 
-// fileChange is one file to write or remove, and the event that tells of it when it
-// is durable. With a draft, that has the path and the text. With neither, nothing on disk
-// changes but the journal.
-type fileChange struct {
-	path, text string
-	draft      *draft
-	remove     bool
-	released   string // the file that goes on without the resource that is deleted
-	event      meta.EventType
-	object     meta.Object
-
-	parsed    []parsedDocument // the documents that a draft has changed
-	documents []parsedDocument
-	written   *resourceFile
-	err       error
-}
-
 func failedWrite(key resourceKey, err error) *fileWrite {
 	return &fileWrite{key: key, op: writeFailed, cause: err}
-}
-
-// prepare decides what a write changes in which file; nil: nothing does, and object
-// or err is the result.
-// +checklocks:s.writeMu
-func (s *Store) prepare(w *fileWrite) (change *fileChange, object meta.Object, err error) {
-	switch w.op {
-	case writeCreation:
-		return s.prepareCreation(w)
-	case writeChange:
-		return s.prepareChange(w)
-	case writeStatus:
-		return s.prepareStatus(w)
-	case writeDeletion:
-		return s.prepareDeletion(w)
-	}
-	return nil, nil, w.cause
-}
-
-// announce publishes a change that is durable.
-// +checklocks:s.writeMu
-func (s *Store) announce(change *fileChange) meta.Object {
-	switch change.event {
-	case meta.Deleted:
-		if change.released != "" {
-			s.release(change.released, keyOf(change.object))
-		}
-		s.unpublish(keyOf(change.object), deletedByRequest)
-		return nil
-	case meta.Added:
-		s.places[keyOf(change.object)] = &placement{path: change.path}
-	}
-	return s.publish(change.event, change.object, change.path != "").Clone()
 }
 
 // one does a single write, with those of others that wait.
@@ -122,7 +63,7 @@ func (s *Store) one(ctx context.Context, write *fileWrite) (meta.Object, error) 
 
 // UpdateStatusAll implements meta.ResourceStore.
 func (s *Store) UpdateStatusAll(ctx context.Context, objects []meta.Object) []meta.WriteResult {
-	return s.all(ctx, objects, s.statusUpdate)
+	return s.all(ctx, objects, statusUpdate)
 }
 
 func (s *Store) all(ctx context.Context, objects []meta.Object, writeOf func(meta.Object) *fileWrite) []meta.WriteResult {
@@ -146,7 +87,7 @@ func (s *Store) all(ctx context.Context, objects []meta.Object, writeOf func(met
 func (s *Store) DeleteAll(ctx context.Context, deletions []meta.Deletion) []error {
 	writes := make([]*fileWrite, len(deletions))
 	for i, d := range deletions {
-		writes[i] = s.deletion(resourceKey{d.Kind, d.Name}, d.UID)
+		writes[i] = deletion(resourceKey{d.Kind, d.Name}, d.UID)
 		if err := ctx.Err(); err != nil {
 			writes[i] = failedWrite(writes[i].key, err)
 		}
@@ -179,139 +120,6 @@ func (s *Store) submit(writes ...*fileWrite) {
 			s.queue = nil
 		}
 		s.queueMu.Unlock()
-		s.commit(batch)
+		s.writer.commit(batch)
 	}
-}
-
-// commit does the writes in order. A second write to one resource sees the first
-// one done.
-// +checklocks:s.writeMu
-func (s *Store) commit(writes []*fileWrite) {
-	var pending []*fileWrite
-	var changes []*fileChange
-	keys := make(map[resourceKey]bool, len(writes))
-	s.refresh(writes)
-	for _, write := range writes {
-		if keys[write.key] || s.draftsAreFull(write.key) {
-			s.finish(pending, changes)
-			pending, changes = nil, nil
-			clear(keys)
-		}
-		change, object, err := s.prepare(write)
-		if write.done = true; change == nil || err != nil {
-			write.result, write.err = object, err
-			continue
-		}
-		keys[write.key] = true
-		if change.path != "" {
-			s.claimed[change.path] = true
-		}
-		pending, changes = append(pending, write), append(changes, change)
-	}
-	s.finish(pending, changes)
-}
-
-// finish makes prepared writes durable and tells of them.
-// +checklocks:s.writeMu
-func (s *Store) finish(pending []*fileWrite, changes []*fileChange) {
-	s.writeChanges(changes)
-	for i, write := range pending {
-		change := changes[i]
-		if change.draft != nil && refusesWrites(change.err) {
-			write.err = s.judgeRefusal(write, change)
-		} else if change.err != nil {
-			write.err = unavailable(write.key, change.err)
-		}
-		if write.err != nil {
-			continue
-		}
-		if write.op == writeChange {
-			s.places[write.key].keys = nil // see keysChange
-		}
-		write.result = s.announce(change)
-	}
-	s.flushJournal()
-	clear(s.claimed)
-	s.releaseNames()
-}
-
-// writeFiles makes all the changes durable, each for itself, and remembers the
-// files as seen, so that the next scan finds nothing new in them. The paths differ.
-// +checklocks:s.writeMu
-func (s *Store) writeFiles(changes []*fileChange) {
-	s.stage(changes)
-	dirs := make(map[string][]*fileChange)
-	for _, change := range changes {
-		if change.path == "" || change.err != nil {
-			continue
-		}
-		if change.err = s.replace(change); change.err == nil {
-			dir := filepath.Dir(change.path)
-			dirs[dir] = append(dirs[dir], change)
-		}
-	}
-	for dir, inDir := range dirs {
-		err := s.fs.SyncDir(dir)
-		for _, change := range inDir {
-			if change.err = err; err == nil && !change.remove {
-				change.written.setGood(change.text)
-				s.files[change.path] = change.written
-			}
-		}
-	}
-}
-
-// stage writes and syncs the new files beside the old ones, several at a time: each
-// waits for the disk, and a file system shares what it does for them.
-// +checklocks:s.writeMu
-func (s *Store) stage(changes []*fileChange) {
-	stage := func(change *fileChange, before *resourceFile, waiting *waitingFile) {
-		if change.documents, change.err = before.reparse(change.text, waiting.unchanged(before), change.parsed...); change.err != nil {
-			change.err = fmt.Errorf("the new content of %s cannot be parsed: %w", change.path, change.err)
-			return
-		}
-		if err := stageFile(s.fs, change.path, []byte(change.text), holdsCredentials(change.documents)); err != nil {
-			change.err = errors.Join(err, ignoreMissing(s.fs.Remove(tempName(change.path))))
-		}
-	}
-	group := parallel.NewGroup(resourceBatchWorkers)
-	for _, change := range changes {
-		if change.path == "" || change.remove {
-			continue
-		}
-		before, waiting := s.files[change.path], s.waiting[change.path]
-		if len(changes) == 1 {
-			stage(change, before, waiting)
-			continue
-		}
-		group.Go(func() { stage(change, before, waiting) })
-	}
-	group.Wait()
-}
-
-// replace puts the staged file in the place of the old one, or removes that.
-// +checklocks:s.writeMu
-func (s *Store) replace(change *fileChange) error {
-	if change.remove {
-		if err := ignoreMissing(s.fs.Remove(change.path)); err != nil {
-			return err
-		}
-		delete(s.files, change.path)
-		return nil
-	}
-	// The staged file is described before it has its name. Afterwards that could be a user's edit,
-	// which would then count as seen.
-	temp := tempName(change.path)
-	entry, err := s.fs.Stat(temp)
-	if err == nil {
-		change.written = &resourceFile{
-			sum: segmentSum(change.text), documents: change.documents,
-			identity: fileIdentity(s.fs, temp), sizeBytes: entry.SizeBytes, modifiedMs: entry.ModifiedMs,
-		}
-		err = replaceUnchanged(s.fs, change.path, s.files[change.path], change.written)
-	}
-	if err != nil {
-		return errors.Join(err, vfs.RemoveIfExists(s.fs, temp))
-	}
-	return nil
 }

@@ -29,8 +29,8 @@ func TestOldVersionsOfALargeResourceAreDropped(t *testing.T) {
 	defer s.writeMu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.journal.size > resourceJournalSlackBytes || len(s.history.Events) > 70 {
-		t.Errorf("the journal has %d bytes, and the history %d versions", s.journal.size, len(s.history.Events))
+	if s.index.journal.size > resourceJournalSlackBytes || len(s.history.Events) > 70 {
+		t.Errorf("the journal has %d bytes, and the history %d versions", s.index.journal.size, len(s.history.Events))
 	}
 	if last := s.first + uint64(len(s.history.Events)) - 1; last != s.revision {
 		t.Errorf("the history ends at revision %d, want %d", last, s.revision)
@@ -40,7 +40,7 @@ func TestOldVersionsOfALargeResourceAreDropped(t *testing.T) {
 func TestNewResourceIsYoungerAfterTheClockWasSetBack(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	s := &Store{options: Options{Clock: func() time.Time { return now }}}
+	s := &Store{created: creationClock{now: func() time.Time { return now }}}
 	first := s.newResource(meta.NewKafkaTopic("z"))
 	now = now.Add(-time.Hour)
 	if meta.CompareAge(first, s.newResource(meta.NewKafkaTopic("a"))) >= 0 {

@@ -15,16 +15,16 @@ type ResourceState struct {
 
 // Census counts the resources. It takes no lock that is held over a disk, and neither
 // does UnreadableFiles: both are asked while one hangs. Secrets, which have no status, are left out.
-func (s *Store) Census() map[ResourceState]int {
+func (c *catalog) Census() map[ResourceState]int {
 	counts := map[ResourceState]int{}
 	for _, kind := range meta.AllKinds() {
 		for _, ready := range []string{"True", "False", "Unknown"} {
 			counts[ResourceState{kind, ready}] = 0
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for key, object := range s.objects {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, object := range c.objects {
 		if key.Kind == meta.KindSecret {
 			continue
 		}
@@ -41,10 +41,9 @@ func (s *Store) Census() map[ResourceState]int {
 func (s *Store) UnreadableFiles() int { return int(s.unreadable.Load()) }
 
 // countUnreadable keeps what UnreadableFiles says.
-// +checklocks:s.writeMu
-func (s *Store) countUnreadable() {
+func (s *settler) countUnreadable() {
 	count := int64(0)
-	for _, file := range s.files {
+	for _, file := range s.index.files {
 		if file.broken != nil {
 			count++
 		}

@@ -31,17 +31,16 @@ type newcomers struct {
 }
 
 // findNewcomers looks at the resources that are new, before any of them is published.
-// +checklocks:s.writeMu
-func (s *Store) findNewcomers(owners map[resourceKey]string) newcomers {
+func (s *settler) findNewcomers(owners map[resourceKey]string) newcomers {
 	found := newcomers{map[resourceKey]bool{}, map[resourceKey]bool{}}
 	byID := map[meta.UUID][]*meta.KafkaTopic{}
 	for key, path := range owners {
-		if s.places[key] != nil {
+		if s.index.places[key] != nil {
 			continue
 		}
-		file := s.files[path]
+		file := s.index.files[path]
 		object := file.documents[file.index(key)].object
-		if s.claims[claimOf(object)] > 0 {
+		if s.index.claims[claimOf(object)] > 0 {
 			found.late[key] = true
 		}
 		if topic, ok := object.(*meta.KafkaTopic); ok && !topic.Status.TopicID.IsZero() {
@@ -66,8 +65,7 @@ func (s *Store) findNewcomers(owners map[resourceKey]string) newcomers {
 }
 
 // compareHeirs orders topics that have one id in their files.
-// +checklocks:s.writeMu
-func (s *Store) compareHeirs(a, b *meta.KafkaTopic, now time.Time) int {
+func (s *settler) compareHeirs(a, b *meta.KafkaTopic, now time.Time) int {
 	agedA, knownA := s.asRemembered(a, now)
 	agedB, knownB := s.asRemembered(b, now)
 	switch {
@@ -81,10 +79,9 @@ func (s *Store) compareHeirs(a, b *meta.KafkaTopic, now time.Time) int {
 
 // asRemembered is a topic with the age that the journal knows; known: it also knows
 // that the id in the file is the topic's.
-// +checklocks:s.writeMu
-func (s *Store) asRemembered(topic *meta.KafkaTopic, now time.Time) (aged *meta.KafkaTopic, known bool) {
+func (s *settler) asRemembered(topic *meta.KafkaTopic, now time.Time) (aged *meta.KafkaTopic, known bool) {
 	shallow := *topic
-	if entry := s.journal.entries[keyOf(topic)]; entry != nil {
+	if entry := s.index.journal.entries[keyOf(topic)]; entry != nil {
 		shallow.Metadata.CreationTimestamp = entry.FirstSeen
 		var status struct {
 			TopicID meta.UUID `json:"topicId"`
@@ -116,13 +113,12 @@ func claimOf(object meta.Object) string {
 }
 
 // claimName counts the resource among those that claim its name.
-// +checklocks:s.writeMu
-func (s *Store) claimName(object meta.Object, by int) {
+func (x *index) claimName(object meta.Object, by int) {
 	claim := claimOf(object)
 	if claim == "" {
 		return
 	}
-	if s.claims[claim] += by; s.claims[claim] == 0 {
-		delete(s.claims, claim)
+	if x.claims[claim] += by; x.claims[claim] == 0 {
+		delete(x.claims, claim)
 	}
 }

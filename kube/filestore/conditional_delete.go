@@ -10,7 +10,7 @@ import (
 
 // DeleteUnchanged implements meta.ResourceStore.
 func (s *Store) DeleteUnchanged(ctx context.Context, object meta.Object) error {
-	write := s.deletion(keyOf(object), object.Meta().UID)
+	write := deletion(keyOf(object), object.Meta().UID)
 	write.version = object.Meta().ResourceVersion
 	_, err := s.one(ctx, write)
 	return err

@@ -35,12 +35,12 @@ func (c *configIndex) replace(before, next meta.Object) {
 }
 
 // ConfigFor implements meta.ConfigFinder.
-func (s *Store) ConfigFor(kind meta.Kind, name string) (_ *meta.KafkaConfig, ofKind int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	config := meta.ConfigFor(s.configs.byName[resourceKey{kind, name}], name)
+func (c *catalog) ConfigFor(kind meta.Kind, name string) (_ *meta.KafkaConfig, ofKind int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	config := meta.ConfigFor(c.configs.byName[resourceKey{kind, name}], name)
 	if config != nil {
 		config = config.Copy()
 	}
-	return config, s.configs.counts[kind]
+	return config, c.configs.counts[kind]
 }

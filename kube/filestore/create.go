@@ -5,6 +5,7 @@ package filestore
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -38,20 +39,26 @@ func (s *Store) newResource(object meta.Object) meta.Object {
 	created := object.Clone()
 	metadata := created.Meta()
 	metadata.UID, metadata.Generation = uuid.NewString(), 1
-	metadata.CreationTimestamp = s.creationTime()
+	metadata.CreationTimestamp = s.created.next()
 	return created
 }
 
-// creationTime goes on when the clock is set back. The older of two resources has a name, so a
+// creationClock gives new resources their creationTimestamp.
+type creationClock struct {
+	now    func() time.Time
+	lastMs atomic.Int64
+}
+
+// next goes on when the clock is set back. The older of two resources has a name, so a
 // new one would otherwise take it from its holder.
-func (s *Store) creationTime() time.Time {
+func (c *creationClock) next() time.Time {
 	for {
-		lastMs := s.lastCreatedMs.Load()
-		nowMs := s.options.Clock().UnixMilli()
+		lastMs := c.lastMs.Load()
+		nowMs := c.now().UnixMilli()
 		if nowMs < lastMs {
 			nowMs = lastMs + 1
 		}
-		if s.lastCreatedMs.CompareAndSwap(lastMs, nowMs) {
+		if c.lastMs.CompareAndSwap(lastMs, nowMs) {
 			return time.UnixMilli(nowMs).UTC()
 		}
 	}
@@ -113,53 +120,49 @@ func creation(object meta.Object) *fileWrite {
 	return &fileWrite{key: key, op: writeCreation, object: object, text: text}
 }
 
-// +checklocks:s.writeMu
-func (s *Store) prepareCreation(w *fileWrite) (*fileChange, meta.Object, error) {
-	if err := s.writable(); err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", w.key, err)
+func (w *writer) prepareCreation(write *fileWrite) (*fileChange, meta.Object, error) {
+	if err := w.index.writable(); err != nil {
+		return nil, nil, fmt.Errorf("%s: %write", write.key, err)
 	}
-	if s.current(w.key) != nil {
-		return nil, nil, fmt.Errorf("%s: %w", w.key, meta.ErrAlreadyExists)
+	if w.catalog.current(write.key) != nil {
+		return nil, nil, fmt.Errorf("%s: %write", write.key, meta.ErrAlreadyExists)
 	}
-	if err := s.checkNotWaiting(w.object); err != nil {
+	if err := w.index.checkNotWaiting(write.object); err != nil {
 		return nil, nil, err
 	}
-	object, text := w.object, w.text
-	if topic, ok := object.(*meta.KafkaTopic); ok && !topic.Status.TopicID.IsZero() && s.contested(topic) {
+	object, text := write.object, write.text
+	if topic, ok := object.(*meta.KafkaTopic); ok && !topic.Status.TopicID.IsZero() && w.index.contested(topic) {
 		bare := topic.Copy()
 		bare.Status = meta.KafkaTopicStatus{}
 		var err error
 		if text, err = EncodeDocument(bare); err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", w.key, err)
+			return nil, nil, fmt.Errorf("%s: %write", write.key, err)
 		}
 		object = bare
 	}
-	path, err := s.newPath(w.key)
+	path, err := w.disk.newPath(write.key)
 	if err != nil {
-		return nil, nil, unavailable(w.key, err)
+		return nil, nil, unavailable(write.key, err)
 	}
-	s.batchName(object)
+	w.batchName(object)
 	return &fileChange{path: path, text: text, event: meta.Added, object: object}, nil, nil
 }
 
 // contested says that a topic's name or id is not the resource's alone.
-// +checklocks:s.writeMu
-func (s *Store) contested(topic *meta.KafkaTopic) bool {
-	_, taken := s.ids[topic.Status.TopicID]
-	return taken || s.claims[claimOf(topic)] > 0 || s.isRetired(topic)
+func (x *index) contested(topic *meta.KafkaTopic) bool {
+	_, taken := x.ids[topic.Status.TopicID]
+	return taken || x.claims[claimOf(topic)] > 0 || x.isRetired(topic)
 }
 
 // batchName claims the name for the batch under way; releaseNames ends that.
-// +checklocks:s.writeMu
-func (s *Store) batchName(object meta.Object) {
-	s.claimName(object, +1)
-	s.batchNames = append(s.batchNames, object)
+func (w *writer) batchName(object meta.Object) {
+	w.index.claimName(object, +1)
+	w.batchNames = append(w.batchNames, object)
 }
 
-// +checklocks:s.writeMu
-func (s *Store) releaseNames() {
-	for _, object := range s.batchNames {
-		s.claimName(object, -1)
+func (w *writer) releaseNames() {
+	for _, object := range w.batchNames {
+		w.index.claimName(object, -1)
 	}
-	s.batchNames = s.batchNames[:0]
+	w.batchNames = w.batchNames[:0]
 }

@@ -22,10 +22,22 @@
 // Open starts one goroutine that looks for edits by hand (Close ends it) and, per
 // Watch, one that ends with the watch's context.
 //
+// # Parts
+//
+// Each part uses only those above it:
+//
+//   - package yamltext reads and edits YAML;
+//   - catalog has the resources in force, and serves reads and watches;
+//   - index knows the files, names and ids, and keeps the journal;
+//   - disk makes drafts and new files durable;
+//   - loader decides which manifests fit into memory;
+//   - settler publishes the difference between the files and the catalog;
+//   - scanner lists and reads the files;
+//   - writer carries out batches of requests.
+//
 // # Locks
 //
-// Store.writeMu is held through file I/O by one writer or scan at a time.
-// queueMu guards what waits to be written (see
-// batch.go); mu guards the maps and is held for memory operations only. Readers
-// take mu alone, so they never wait for a disk.
+// Store.writeMu is held through file I/O by one writer or scan at a time, and guards all parts
+// from the index on. Store.queueMu guards what waits to be written (see batch.go). catalog.mu is
+// held for memory operations only. Readers take it alone, so they never wait for a disk.
 package filestore

@@ -36,85 +36,73 @@ func (d *draft) set(at int, text string, parsed parsedDocument) error {
 }
 
 // draftOf returns the draft of a resource's file, and its document.
-// +checklocks:s.writeMu
-func (s *Store) draftOf(key resourceKey) (_ *draft, none parsedDocument, _ error) {
-	path := s.places[key].path
-	file, d := s.files[path], s.drafts[path]
+func (d *disk) draftOf(key resourceKey) (_ *draft, none parsedDocument, _ error) {
+	path := d.index.places[key].path
+	file, next := d.index.files[path], d.drafts[path]
 	if file != nil && file.readOnly != nil {
 		return nil, none, readOnlyError(key, path, file.readOnly)
 	}
-	if d == nil {
+	if next == nil {
 		var content strings.Builder
-		if err := copyFile(&content, s.fs, path, limits.ResourceFileBytes); err != nil {
+		if err := copyFile(&content, d.fs, path, limits.ResourceFileBytes); err != nil {
 			return nil, none, unavailable(key, err)
 		}
 		if file == nil || segmentSum(content.String()) != file.sum {
 			return nil, none, fmt.Errorf("%s: %w", key, changedConcurrently(path))
 		}
-		d = &draft{segments: yamltext.SplitDocuments(content.String()), sizeBytes: content.Len(), change: fileChange{path: path}}
-		s.drafts[path] = d
-		s.draftBytes += content.Len()
+		next = &draft{segments: yamltext.SplitDocuments(content.String()), sizeBytes: content.Len(), change: fileChange{path: path}}
+		d.drafts[path] = next
+		d.draftBytes += content.Len()
 	}
 	at := file.index(key)
-	if at < 0 || file.documents[at].at >= len(d.segments) {
+	if at < 0 || file.documents[at].at >= len(next.segments) {
 		return nil, none, unavailable(key, fmt.Errorf("%s no longer holds it", path))
 	}
-	return d, file.documents[at], nil
-}
-
-// outlineOf returns the outline of a user whose file has the ACLs that are in force, or nil.
-// +checklocks:s.writeMu
-func (s *Store) outlineOf(key resourceKey) *aclOutline {
-	file := s.files[s.places[key].path]
-	at := file.index(key)
-	if at < 0 {
-		return nil
-	}
-	outline := file.documents[at].acls
-	if outline == nil || outline.inJSON.Text != string(authorizationOf(s.current(key))) {
-		return nil
-	}
-	return outline
+	return next, file.documents[at], nil
 }
 
 // patchDraft changes blocks of a resource's document. After an error the draft is as it was.
-// +checklocks:s.writeMu
-func (s *Store) patchDraft(key resourceKey, changes []yamltext.Change, fold *aclFold) (*draft, error) {
-	d, document, err := s.draftOf(key)
+func (d *disk) patchDraft(key resourceKey, changes []yamltext.Change, fold *aclFold) (*draft, error) {
+	next, document, err := d.draftOf(key)
 	if err != nil {
 		return nil, err
 	}
-	text, parsed, err := patchManifest(d.segments[document.at], changes, fold)
+	text, parsed, err := patchManifest(next.segments[document.at], changes, fold)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %s: %w", key, d.change.path, err)
+		return nil, fmt.Errorf("%s: %s: %w", key, next.change.path, err)
 	}
-	if err := d.set(document.at, text, parsed); err != nil {
+	if err := next.set(document.at, text, parsed); err != nil {
 		return nil, err
 	}
-	return d, nil
+	return next, nil
 }
 
 // cutFromDraft takes a resource's document out of its file.
-// +checklocks:s.writeMu
-func (s *Store) cutFromDraft(key resourceKey) (*draft, error) {
-	d, document, err := s.draftOf(key)
+func (d *disk) cutFromDraft(key resourceKey) (*draft, error) {
+	// The batch has just read the file. If it holds nothing else, its text is not needed again.
+	path := d.index.places[key].path
+	file := d.index.files[path]
+	if file != nil && file.readOnly == nil && len(file.documents) == 1 && file.index(key) == 0 && d.index.waiting[path] == nil {
+		d.drafts[path] = &draft{deleted: true, change: fileChange{path: path}}
+		return d.drafts[path], nil
+	}
+	next, document, err := d.draftOf(key)
 	if err != nil {
 		return nil, err
 	}
-	d.sizeBytes -= len(d.segments[document.at])
-	d.segments[document.at], d.deleted = "", true
-	return d, nil
+	next.sizeBytes -= len(next.segments[document.at])
+	next.segments[document.at], next.deleted = "", true
+	return next, nil
 }
 
 // patchStatus is patchDraft for a new status.
-// +checklocks:s.writeMu
-func (s *Store) patchStatus(key resourceKey, status json.RawMessage) (*draft, error) {
+func (d *disk) patchStatus(key resourceKey, status json.RawMessage) (*draft, error) {
 	changes := []yamltext.Change{{Key: "status", Replace: status}}
-	d, err := s.patchDraft(key, changes, newACLFold(s.outlineOf(key), s.current(key)))
+	next, err := d.patchDraft(key, changes, newACLFold(d.index.outlineOf(key), d.catalog.current(key)))
 	if errors.Is(err, errNotFoldable) {
-		return s.patchDraft(key, changes, nil)
+		return d.patchDraft(key, changes, nil)
 	}
-	return d, err
+	return next, err
 }
 
 // seal makes the file's text. A file that a deletion leaves without documents is removed.
@@ -126,8 +114,7 @@ func (d *draft) seal() *fileChange {
 
 // writeChanges makes changes durable, with one write for each file, and sets their errors.
 // It ends all drafts.
-// +checklocks:s.writeMu
-func (s *Store) writeChanges(changes []*fileChange) {
+func (d *disk) writeChanges(changes []*fileChange) {
 	var files []*fileChange
 	sealed := make(map[*draft]bool)
 	for _, change := range changes {
@@ -138,12 +125,22 @@ func (s *Store) writeChanges(changes []*fileChange) {
 			files = append(files, change.draft.seal())
 		}
 	}
-	s.writeFiles(files)
+	d.writeFiles(files)
 	for _, change := range changes {
 		if change.draft != nil {
 			change.path, change.err = change.draft.change.path, change.draft.change.err
 		}
 	}
-	clear(s.drafts)
-	s.draftBytes = 0
+	clear(d.drafts)
+	d.draftBytes = 0
+}
+
+func onlyComments(text string) bool {
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		if line != "" && line != "---" && line != "..." && line[0] != '#' {
+			return false
+		}
+	}
+	return true
 }

@@ -18,14 +18,13 @@ const (
 )
 
 // draftsAreFull reports whether a write to the resource would need one draft too many.
-// +checklocks:s.writeMu
-func (s *Store) draftsAreFull(key resourceKey) bool {
-	memory := s.options.Memory
-	if memory == nil || int64(s.draftBytes) <= memory.Share.PlannedBytes()/draftDivisor {
+func (d *disk) draftsAreFull(key resourceKey) bool {
+	memory := d.options.Memory
+	if memory == nil || int64(d.draftBytes) <= memory.Share.PlannedBytes()/draftDivisor {
 		return false
 	}
-	place := s.places[key]
-	return place != nil && s.drafts[place.path] == nil
+	place := d.index.places[key]
+	return place != nil && d.drafts[place.path] == nil
 }
 
 // extraBytes is what the store keeps of a file beside its resources. f may be nil.
@@ -39,20 +38,19 @@ func (f *resourceFile) extraBytes() int64 {
 }
 
 // boundFile is called before a file that was read replaces what is known of its path.
-// +checklocks:s.writeMu
-func (s *Store) boundFile(path string, file *resourceFile) {
+func (l *loader) boundFile(path string, file *resourceFile) {
 	if len(file.keys()) == 0 { // they only serve to notice the loss of a resource
 		file.lines = nil
 		file.setDocuments(nil)
 	}
-	if s.room != nil {
-		s.room.freeBytes -= file.extraBytes() - s.files[path].extraBytes()
+	if l.room != nil {
+		l.room.freeBytes -= file.extraBytes() - l.index.files[path].extraBytes()
 	}
 	names := len(file.hints.names)
 	if names <= fewNames {
 		return
 	}
-	for other, known := range s.files {
+	for other, known := range l.index.files {
 		if other != path {
 			names += len(known.hints.names)
 		}

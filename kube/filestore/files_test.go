@@ -74,7 +74,7 @@ func TestSlowWatcherIsCutOff(t *testing.T) {
 		s.writeMu.Lock()
 		defer s.writeMu.Unlock()
 		for range times {
-			s.publish(meta.Modified, object.Copy(), true)
+			s.index.publish(meta.Modified, object.Copy(), true)
 		}
 	}
 	// The watcher's sender stands at a full channel, with nothing newer in its hands

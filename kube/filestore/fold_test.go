@@ -119,7 +119,7 @@ func TestFoldedWritesEqualWholeOnes(t *testing.T) {
 				parsed, err := parseFile(got)
 				testutil.Must(t, err)
 				s.writeMu.Lock()
-				remembered := s.files[path].documents
+				remembered := s.index.files[path].documents
 				s.writeMu.Unlock()
 				if a, b := parsed[0].acls, remembered[0].acls; a != nil && b != nil && max(a.values-b.values, b.values-a.values) <= 4*(step+1) {
 					a.values = b.values // the estimate for an entry depends a little on the one before

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kaas/internal/limits"
+	"kaas/internal/vfs"
 )
 
 // Git takes files away and brings them back while it works: a rebase, and with it
@@ -19,7 +20,7 @@ var gitStates = []string{"index.lock", "rebase-merge", "rebase-apply", "MERGE_HE
 
 // gitAtWork returns what says that git is in the middle of something in the work tree
 // that the directory belongs to; "": nothing.
-func (s *Store) gitAtWork() string {
+func (s *settler) gitAtWork() string {
 	for dir := filepath.Clean(s.options.Dir); ; dir = filepath.Dir(dir) {
 		git := filepath.Join(dir, ".git")
 		if entry, err := s.fs.Stat(git); err == nil {
@@ -27,7 +28,7 @@ func (s *Store) gitAtWork() string {
 				git = s.gitDirOf(git)
 			}
 			for _, state := range gitStates {
-				if path := filepath.Join(git, state); s.exists(path) {
+				if path := filepath.Join(git, state); exists(s.fs, path) {
 					return path
 				}
 			}
@@ -39,13 +40,13 @@ func (s *Store) gitAtWork() string {
 	}
 }
 
-func (s *Store) exists(path string) bool {
-	_, err := s.fs.Stat(path)
+func exists(fsys vfs.FS, path string) bool {
+	_, err := fsys.Stat(path)
 	return err == nil
 }
 
 // gitDirOf follows the file that stands for .git in a linked work tree.
-func (s *Store) gitDirOf(path string) string {
+func (s *settler) gitDirOf(path string) string {
 	content, err := readFile(s.fs, path, limits.ResourceFileBytes)
 	to, ok := strings.CutPrefix(strings.TrimSpace(string(content)), "gitdir: ")
 	if err != nil || !ok {
@@ -58,8 +59,7 @@ func (s *Store) gitDirOf(path string) string {
 }
 
 // heldByGit says whether deletions wait for git, and that in the log when it begins.
-// +checklocks:s.writeMu
-func (s *Store) heldByGit() bool {
+func (s *settler) heldByGit() bool {
 	state := s.gitAtWork()
 	if state != "" && s.gitLogged != state {
 		s.logger.Warn("a git operation is in progress; resources whose files are missing are not deleted until it ends", "dir", s.options.Dir, "state", state)

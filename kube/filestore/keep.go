@@ -210,10 +210,9 @@ func joinKeys(keys []resourceKey) string {
 // acceptMoves puts candidates into force whose missing resources other files hold.
 // It begins with all of them accepted and takes back, until nothing changes, those
 // that would lose a resource: so two files may exchange theirs.
-// +checklocks:s.writeMu
-func (s *Store) acceptMoves() {
+func (s *settler) acceptMoves() {
 	accepted := make(map[string]bool)
-	for path, file := range s.files {
+	for path, file := range s.index.files {
 		if file.candidate != nil {
 			accepted[path] = true
 		}
@@ -224,7 +223,7 @@ func (s *Store) acceptMoves() {
 	for changed := true; changed; {
 		changed = false
 		holders := make(map[resourceKey]bool)
-		for path, file := range s.files {
+		for path, file := range s.index.files {
 			documents := file.documents
 			if accepted[path] {
 				documents = file.candidate
@@ -234,15 +233,15 @@ func (s *Store) acceptMoves() {
 			}
 		}
 		for path := range accepted {
-			file := s.files[path]
+			file := s.index.files[path]
 			if slices.ContainsFunc(lostKeys(file.documents, file.candidate), func(key resourceKey) bool { return !holders[key] }) {
 				delete(accepted, path)
 				changed = true
 			}
 		}
 	}
-	for _, path := range slices.Sorted(maps.Keys(s.files)) {
-		file := s.files[path]
+	for _, path := range slices.Sorted(maps.Keys(s.index.files)) {
+		file := s.index.files[path]
 		if accepted[path] {
 			file.setDocuments(file.candidate)
 			file.goodBytes, file.lines = file.candidateBytes, file.candidateLines
@@ -256,21 +255,19 @@ func (s *Store) acceptMoves() {
 
 // lostBy says whether the resource's file is in order but for the lack of the
 // resource.
-// +checklocks:s.writeMu
-func (s *Store) lostBy(key resourceKey) bool {
-	place := s.places[key]
-	if place == nil || s.files[place.path] == nil {
+func (x *index) lostBy(key resourceKey) bool {
+	place := x.places[key]
+	if place == nil || x.files[place.path] == nil {
 		return false
 	}
-	file := s.files[place.path]
+	file := x.files[place.path]
 	return file.candidate != nil && indexIn(file.candidate, key) < 0
 }
 
 // release makes a file forget a resource that it lacks and that was deleted by
 // other means.
-// +checklocks:s.writeMu
-func (s *Store) release(path string, key resourceKey) {
-	file := s.files[path]
+func (x *index) release(path string, key resourceKey) {
+	file := x.files[path]
 	if file == nil {
 		return
 	}
@@ -278,7 +275,7 @@ func (s *Store) release(path string, key resourceKey) {
 		file.documents[at] = parsedDocument{}
 		delete(file.positions, key)
 	}
-	s.unsettled = true
+	x.unsettled = true
 }
 
 // isInternal says whether a resource is one of the topics that the broker keeps its
@@ -291,23 +288,22 @@ func isInternal(key resourceKey, object meta.Object) bool {
 // putBackInternal writes the file of an internal topic that was removed. What it
 // holds is not its user's but that of all groups and producers, so it takes an
 // explicit request (DeleteTopics) to delete it, not a sweep of a directory.
-// +checklocks:s.writeMu
-func (s *Store) putBackInternal(key resourceKey, object meta.Object) {
-	path, err := s.newPath(key)
+func (s *settler) putBackInternal(key resourceKey, object meta.Object) {
+	path, err := s.disk.newPath(key)
 	var text string
 	if err == nil {
 		text, err = EncodeDocument(object)
 	}
 	if err == nil {
-		err = s.storeFile(path, text)
+		err = s.disk.storeFile(path, text)
 	}
 	if err != nil {
 		s.logger.Error("the file of an internal topic can't be restored; the topic stays", "resource", key.String(), "error", err)
 		return // it is missing still: the next look tries again
 	}
-	s.places[key] = &placement{path: path}
-	if s.current(key) != nil {
-		s.remember(s.current(key), true)
+	s.index.places[key] = &placement{path: path}
+	if s.catalog.current(key) != nil {
+		s.index.remember(s.catalog.current(key), true)
 	}
 	s.logger.Warn("the file of an internal topic was removed and is restored: it holds committed offsets or transactions. Delete the topic with a Kafka tool if that is intended", "resource", key.String(), "file", path)
 }
@@ -315,14 +311,13 @@ func (s *Store) putBackInternal(key resourceKey, object meta.Object) {
 // putBackLostInternals does the same for files that were removed while no broker
 // ran, from what the journal knows. Not in a directory without any resource: that
 // may be the wrong one.
-// +checklocks:s.writeMu
-func (s *Store) putBackLostInternals(now time.Time) {
-	if len(s.places) == 0 {
+func (s *settler) putBackLostInternals(now time.Time) {
+	if len(s.index.places) == 0 {
 		return
 	}
-	for _, key := range sortedKeys(s.journal.entries) {
-		entry := s.journal.entries[key]
-		if s.places[key] != nil || !entry.LostSince.IsZero() || entry.Spec == nil || key.Kind != meta.KindTopic {
+	for _, key := range sortedKeys(s.index.journal.entries) {
+		entry := s.index.journal.entries[key]
+		if s.index.places[key] != nil || !entry.LostSince.IsZero() || entry.Spec == nil || key.Kind != meta.KindTopic {
 			continue
 		}
 		if object, err := entry.object(); err == nil && isInternal(key, object) {
@@ -336,9 +331,9 @@ func (s *Store) putBackLostInternals(now time.Time) {
 func (s *Store) Unreadable() int {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	count := len(s.waiting)
-	for path, file := range s.files {
-		if file.broken != nil && !file.irregular && s.waiting[path] == nil {
+	count := len(s.index.waiting)
+	for path, file := range s.index.files {
+		if file.broken != nil && !file.irregular && s.index.waiting[path] == nil {
 			count++
 		}
 	}

@@ -373,7 +373,7 @@ func TestLinks(t *testing.T) {
 	look(s, time.Minute)
 	got := names(t, s)
 	s.writeMu.Lock()
-	files := len(s.files)
+	files := len(s.index.files)
 	s.writeMu.Unlock()
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -392,7 +392,7 @@ func TestJournalIsNotTiedToItsDirectory(t *testing.T) {
 	s := openStore(t, dir)
 	uid := mustTopic(t, s, "a").Metadata.UID
 	s.writeMu.Lock()
-	journal := read(t, s.journal.path())
+	journal := read(t, s.index.journal.path())
 	s.writeMu.Unlock()
 	if strings.Contains(journal, dir) || !strings.Contains(journal, `"path":"sub/a.yaml"`) {
 		t.Fatal(journal)
@@ -467,7 +467,7 @@ func TestDeletedIDStaysDeletedOverStarts(t *testing.T) {
 	for _, text := range []string{saved, manifestOf("a", "  partitions: 1\n")} {
 		again := openStore(t, dir)
 		again.writeMu.Lock()
-		err := again.journal.rewrite() // as when there is much in it
+		err := again.index.journal.rewrite() // as when there is much in it
 		again.writeMu.Unlock()
 		if err != nil {
 			t.Fatal(err)

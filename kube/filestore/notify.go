@@ -36,7 +36,7 @@ func (s *Store) startNotifier() {
 		n.watcher = watcher
 	}
 	s.writeMu.Lock()
-	dirs := append([]string(nil), s.dirs...)
+	dirs := append([]string(nil), s.scanner.dirs...)
 	s.writeMu.Unlock()
 	n.unseen = n.watchDirs(dirs)
 	go n.run()
@@ -122,8 +122,8 @@ func (n *notifier) run() {
 func (n *notifier) look() time.Duration {
 	s := n.store
 	s.writeMu.Lock()
-	again := s.scan(s.options.Clock())
-	dirs := append([]string(nil), s.dirs...)
+	again := s.scanner.scan(s.options.Clock())
+	dirs := append([]string(nil), s.scanner.dirs...)
 	s.writeMu.Unlock()
 	if n.watchDirs(dirs) && (again == 0 || s.options.Debounce < again) {
 		again = s.options.Debounce
@@ -146,7 +146,7 @@ func (n *notifier) matters(event fsnotify.Event) bool {
 	s := n.store
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	file := s.files[event.Name]
+	file := s.index.files[event.Name]
 	stat, err := s.fs.Stat(event.Name)
 	if err != nil {
 		return file != nil

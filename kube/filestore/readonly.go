@@ -45,25 +45,6 @@ func writableDir(fsys vfs.FS, dir string) string {
 
 func localDir(dir string) string { return filepath.Clean(dir) + localSuffix }
 
-// openJournal opens the journal in the writable directory.
-func (s *Store) openJournal(now time.Time) (*journal, error) {
-	dir := s.options.Dir
-	home := writableDir(s.fs, dir)
-	j, err := openJournal(s.fs, dir, home, s.logger, now)
-	if home == dir && refusesWrites(err) {
-		home = localDir(dir)
-		j, err = openJournal(s.fs, dir, home, s.logger, now)
-	}
-	if err != nil || home == dir {
-		return j, err
-	}
-	if err := s.fs.SyncDir(filepath.Dir(home)); err != nil {
-		return nil, errors.Join(err, j.close())
-	}
-	s.logger.Info("the journal and the resources that the broker creates are kept beside the read-only resources directory", "dir", home)
-	return j, nil
-}
-
 // refusesWrites recognizes the errors of a file that is not to be written, as opposed to
 // those of a disk that fails. EBUSY answers a rename over a file that is a mount point.
 func refusesWrites(err error) bool {
@@ -73,8 +54,8 @@ func refusesWrites(err error) bool {
 // whyReadOnly is nil when the file may be replaced, as far as that can be known without
 // trying. A rename would succeed for a link and for a file without write permission, but
 // whoever made them so does not expect them to change.
-func whyReadOnly(fsys vfs.FS, path string) error {
-	if !vfs.IsOS(fsys) {
+func (s *scanner) whyReadOnly(path string) error {
+	if !vfs.IsOS(s.fs) {
 		return nil
 	}
 	var stat unix.Stat_t
@@ -87,7 +68,13 @@ func whyReadOnly(fsys vfs.FS, path string) error {
 	if err := whyNoAccess(path, stat.Mode); err != nil {
 		return err
 	}
-	return whyDirIsReadOnly(fsys, filepath.Dir(path))
+	dir := filepath.Dir(path)
+	why, known := s.readOnlyDirs[dir]
+	if !known {
+		why = whyDirIsReadOnly(s.fs, dir)
+		s.readOnlyDirs[dir] = why
+	}
+	return why
 }
 
 func whyDirIsReadOnly(fsys vfs.FS, dir string) error {
@@ -120,18 +107,16 @@ func readOnlyError(key resourceKey, path string, why error) error {
 }
 
 // rememberReadOnly notes in the journal that a resource's status is not the one in its file.
-// +checklocks:s.writeMu
-func (s *Store) rememberReadOnly(key resourceKey) {
-	if entry := s.journal.entries[key]; entry == nil || !entry.ReadOnly {
-		s.remember(s.current(key), false)
+func (x *index) rememberReadOnly(key resourceKey) {
+	if entry := x.journal.entries[key]; entry == nil || !entry.ReadOnly {
+		x.remember(x.catalog.current(key), false)
 	}
 }
 
 // judgeRefusal handles a write to a file that turned out to be read-only. A status
 // goes on into the journal alone; any other write gets readOnlyError.
-// +checklocks:s.writeMu
-func (s *Store) judgeRefusal(write *fileWrite, change *fileChange) error {
-	if file := s.files[change.path]; file != nil {
+func (w *writer) judgeRefusal(write *fileWrite, change *fileChange) error {
+	if file := w.index.files[change.path]; file != nil {
 		file.readOnly = change.err
 	}
 	if write.op != writeStatus {
@@ -139,4 +124,23 @@ func (s *Store) judgeRefusal(write *fileWrite, change *fileChange) error {
 	}
 	change.path, change.err = "", nil
 	return nil
+}
+
+// openHomeJournal opens the journal in the writable directory.
+func openHomeJournal(e *environment, now time.Time) (*journal, error) {
+	dir := e.options.Dir
+	home := writableDir(e.fs, dir)
+	j, err := openJournal(e.fs, dir, home, e.logger, now)
+	if home == dir && refusesWrites(err) {
+		home = localDir(dir)
+		j, err = openJournal(e.fs, dir, home, e.logger, now)
+	}
+	if err != nil || home == dir {
+		return j, err
+	}
+	if err := e.fs.SyncDir(filepath.Dir(home)); err != nil {
+		return nil, errors.Join(err, j.close())
+	}
+	e.logger.Info("the journal and the resources that the broker creates are kept beside the read-only resources directory", "dir", home)
+	return j, nil
 }

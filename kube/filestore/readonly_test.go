@@ -189,9 +189,9 @@ func journalKeys(s *Store) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 	key := resourceKey{meta.KindUser, "u"}
-	s.places[key].keys = &userKeys{Scram: []byte(`{"iterations":4096,"salt":"derived"}`), Replaces: hashText([]byte("null"))}
-	s.remember(s.current(key), false)
-	s.flushJournal()
+	s.index.places[key].keys = &userKeys{Scram: []byte(`{"iterations":4096,"salt":"derived"}`), Replaces: hashText([]byte("null"))}
+	s.index.remember(s.current(key), false)
+	s.index.flushJournal()
 }
 
 func TestReadOnlyUserKeepsDerivedKeys(t *testing.T) {

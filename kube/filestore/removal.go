@@ -34,28 +34,27 @@ func (e *journalEntry) departure() (meta.UUID, departure) {
 }
 
 // noteDeparture records in the journal that a resource has gone.
-// +checklocks:s.writeMu
-func (s *Store) noteDeparture(key resourceKey, object meta.Object, how departure) error {
-	if entry := s.journal.entries[key]; entry != nil && key.Kind == meta.KindBrokerConfig && how == fileRemoved {
+func (x *index) noteDeparture(key resourceKey, object meta.Object, how departure) error {
+	if entry := x.journal.entries[key]; entry != nil && key.Kind == meta.KindBrokerConfig && how == fileRemoved {
 		lost := *entry // see MissingBrokerConfigs
-		lost.LostSince = s.options.Clock()
-		return s.journal.put(&lost, false)
+		lost.LostSince = x.options.Clock()
+		return x.journal.put(&lost, false)
 	}
 	line := &journalEntry{Kind: key.Kind, Name: key.Name, Deleted: true}
-	if topic, ok := object.(*meta.KafkaTopic); ok && s.ids[topic.Status.TopicID] == key {
+	if topic, ok := object.(*meta.KafkaTopic); ok && x.ids[topic.Status.TopicID] == key {
 		id := topic.Status.TopicID
-		delete(s.ids, id)
-		s.trimRetired()
-		s.retire(id, how)
+		delete(x.ids, id)
+		x.trimRetired()
+		x.retire(id, how)
 		if how == deletedByRequest {
 			line.TopicID = id
 		} else {
 			line.RemovedTopicID = id
 		}
-	} else if s.journal.entries[key] == nil {
+	} else if x.journal.entries[key] == nil {
 		return nil
 	}
-	return s.journal.put(line, false)
+	return x.journal.put(line, false)
 }
 
 // shareBytesPerRetiredID lets the store remember twice as many deleted topics as fit into the share.
@@ -63,40 +62,37 @@ func (s *Store) noteDeparture(key resourceKey, object meta.Object, how departure
 const shareBytesPerRetiredID = 4 << 10
 
 // trimRetired forgets the older half of the retired ids when there are too many for the memory limit.
-// +checklocks:s.writeMu
-func (s *Store) trimRetired() {
-	memory, lines := s.options.Memory, s.journal.retired
+func (x *index) trimRetired() {
+	memory, lines := x.options.Memory, x.journal.retired
 	if memory == nil || int64(len(lines)) < memory.Share.PlannedBytes()/shareBytesPerRetiredID {
 		return
 	}
 	for _, line := range lines[:len(lines)/2] {
-		delete(s.retired, line.id)
+		delete(x.retired, line.id)
 	}
-	s.journal.retired = slices.Clone(lines[len(lines)/2:])
-	for _, line := range s.journal.retired { // an id can have a line in each half
-		s.retired[line.id] = line.how
+	x.journal.retired = slices.Clone(lines[len(lines)/2:])
+	for _, line := range x.journal.retired { // an id can have a line in each half
+		x.retired[line.id] = line.how
 	}
 }
 
 // noteNewID frees the id that a resource had before `kaas trash restore --replace` gave it another.
-// +checklocks:s.writeMu
-func (s *Store) noteNewID(before meta.Object, topic *meta.KafkaTopic) {
-	if old, ok := before.(*meta.KafkaTopic); ok && old.Status.TopicID != topic.Status.TopicID && s.ids[old.Status.TopicID] == keyOf(topic) {
-		delete(s.ids, old.Status.TopicID)
-		s.retire(old.Status.TopicID, fileRemoved)
+func (x *index) noteNewID(before meta.Object, topic *meta.KafkaTopic) {
+	if old, ok := before.(*meta.KafkaTopic); ok && old.Status.TopicID != topic.Status.TopicID && x.ids[old.Status.TopicID] == keyOf(topic) {
+		delete(x.ids, old.Status.TopicID)
+		x.retire(old.Status.TopicID, fileRemoved)
 	}
 }
 
 // isRetired reports whether a new resource must give up the topic id in its status.
-// +checklocks:s.writeMu
-func (s *Store) isRetired(topic *meta.KafkaTopic) bool {
-	how := s.retired[topic.Status.TopicID]
+func (x *index) isRetired(topic *meta.KafkaTopic) bool {
+	how := x.retired[topic.Status.TopicID]
 	if how != fileRemoved {
 		return how == deletedByRequest
 	}
 	// A topic that has taken the name keeps it. A resource that the journal knows was restored before this start.
-	nameTaken := s.claims[claimOf(topic)] > 0 && s.journal.entries[keyOf(topic)] == nil
-	return nameTaken || !s.restorable(topic.ClaimedName(), topic.Status.TopicID)
+	nameTaken := x.claims[claimOf(topic)] > 0 && x.journal.entries[keyOf(topic)] == nil
+	return nameTaken || !x.restorable(topic.ClaimedName(), topic.Status.TopicID)
 }
 
 // TopicRemoved implements meta.History.
@@ -105,14 +101,14 @@ func (s *Store) TopicRemoved(id meta.UUID) bool { return s.departureOf(id) == fi
 func (s *Store) departureOf(id meta.UUID) departure {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	if _, lives := s.ids[id]; lives {
+	if _, lives := s.index.ids[id]; lives {
 		return 0
 	}
-	return s.retired[id]
+	return s.index.retired[id]
 }
 
 // vetRemoval returns why a resource must stay although its file is gone, or nil.
-func (s *Store) vetRemoval(object meta.Object) error {
+func (s *settler) vetRemoval(object meta.Object) error {
 	topic, ok := object.(*meta.KafkaTopic)
 	if !ok || s.options.VetRemoval == nil {
 		return nil
@@ -125,44 +121,42 @@ func (s *Store) vetRemoval(object meta.Object) error {
 
 // staysWithoutFile keeps a topic whose removal is refused. No file is written for it, since that would be in
 // the way of git when the user's own file comes back.
-// +checklocks:s.writeMu
-func (s *Store) staysWithoutFile(key resourceKey) bool {
-	place := s.places[key]
+func (s *settler) staysWithoutFile(key resourceKey) bool {
+	place := s.index.places[key]
 	if place.kept != nil {
 		return true
 	}
-	if place.kept = s.vetRemoval(s.current(key)); place.kept == nil {
+	if place.kept = s.vetRemoval(s.catalog.current(key)); place.kept == nil {
 		return false
 	}
 	s.logger.Error("a topic stays without its file", "resource", key.String(), "file", place.path, "reason", place.kept)
-	s.noteFile(s.current(key), &resourceFile{broken: place.kept, candidate: []parsedDocument{}})
+	s.noteFile(s.catalog.current(key), &resourceFile{broken: place.kept, candidate: []parsedDocument{}})
 	return true
 }
 
 // keepProtected runs at the start. It takes from the journal the topics without a file whose removal is refused.
-// +checklocks:s.writeMu
-func (s *Store) keepProtected(now time.Time) {
+func (s *settler) keepProtected(now time.Time) {
 	var missing []resourceKey
-	for key, entry := range s.journal.entries {
-		if key.Kind == meta.KindTopic && s.places[key] == nil && entry.LostSince.IsZero() && entry.Spec != nil {
+	for key, entry := range s.index.journal.entries {
+		if key.Kind == meta.KindTopic && s.index.places[key] == nil && entry.LostSince.IsZero() && entry.Spec != nil {
 			missing = append(missing, key)
 		}
 	}
 	slices.SortFunc(missing, compareKeys)
 	for _, key := range missing {
-		entry := s.journal.entries[key]
+		entry := s.index.journal.entries[key]
 		object, err := entry.object()
 		if err != nil {
 			s.logger.Warn("the last good state of a resource can't be read from the journal", "resource", key.String(), "error", err)
 			continue
 		}
 		topic, ok := object.(*meta.KafkaTopic)
-		if !ok || isInternal(key, topic) || s.claims[claimOf(topic)] > 0 || s.vetRemoval(topic) == nil {
+		if !ok || isInternal(key, topic) || s.index.claims[claimOf(topic)] > 0 || s.vetRemoval(topic) == nil {
 			continue
 		}
-		s.places[key] = &placement{path: filepath.Join(s.options.Dir, entry.Path), missingSince: now}
+		s.index.places[key] = &placement{path: filepath.Join(s.options.Dir, entry.Path), missingSince: now}
 		s.adopt(topic)
-		s.publish(meta.Added, topic, false)
+		s.index.publish(meta.Added, topic, false)
 		s.staysWithoutFile(key)
 	}
 }
@@ -171,12 +165,12 @@ func (s *Store) keepProtected(now time.Time) {
 func (s *Store) MissingBrokerConfigs() (missing []meta.MissingBrokerConfig) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	for path, file := range s.files {
+	for path, file := range s.index.files {
 		if file.hints.brokerConfig {
 			missing = append(missing, meta.MissingBrokerConfig{Source: path})
 		}
 	}
-	for key, entry := range s.journal.entries {
+	for key, entry := range s.index.journal.entries {
 		if key.Kind != meta.KindBrokerConfig || entry.LostSince.IsZero() || entry.Status == nil {
 			continue
 		}

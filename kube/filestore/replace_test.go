@@ -75,7 +75,7 @@ func TestEditDuringTheSyncOfAWriteIsSeen(t *testing.T) {
 
 	// Unlike Rescan, a scan trusts the size and time of a file that is some seconds old.
 	s.writeMu.Lock()
-	s.scan(time.Now().Add(time.Minute))
+	s.scanner.scan(time.Now().Add(time.Minute))
 	s.writeMu.Unlock()
 	if got := *mustTopic(t, s, "a").Spec.Partitions; got != 2 {
 		t.Errorf("the topic has %d partitions, and its file 2", got)

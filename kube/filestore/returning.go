@@ -25,13 +25,12 @@ type Records interface {
 }
 
 // lastRecords is Records.Last, unless a request has deleted that topic.
-// +checklocks:s.writeMu
-func (s *Store) lastRecords(name string) (status meta.KafkaTopicStatus, inTrash bool) {
+func (s *settler) lastRecords(name string) (status meta.KafkaTopicStatus, inTrash bool) {
 	if s.options.Records == nil || meta.IsInternalTopicName(name) {
 		return meta.KafkaTopicStatus{}, false
 	}
 	status, inTrash = s.options.Records.Last(name)
-	if s.retired[status.TopicID] == deletedByRequest {
+	if s.index.retired[status.TopicID] == deletedByRequest {
 		return meta.KafkaTopicStatus{}, false
 	}
 	return status, inTrash
@@ -40,8 +39,7 @@ func (s *Store) lastRecords(name string) (status meta.KafkaTopicStatus, inTrash 
 // correctStatus keeps the status of a new resource from hiding records: with fewer partitions than its
 // topic has, or with another id than the one that has the records of its name. It also drops the id of
 // a topic that was set aside and purged.
-// +checklocks:s.writeMu
-func (s *Store) correctStatus(topic *meta.KafkaTopic) {
+func (s *settler) correctStatus(topic *meta.KafkaTopic) {
 	id, name := topic.Status.TopicID, topic.ClaimedName()
 	if id.IsZero() || s.options.Records == nil || meta.IsInternalTopicName(name) {
 		return
@@ -52,23 +50,22 @@ func (s *Store) correctStatus(topic *meta.KafkaTopic) {
 		return
 	}
 	_, known := s.asRemembered(topic, s.options.Clock())
-	if known && s.journal.entries[keyOf(topic)].LostSince.IsZero() {
+	if known && s.index.journal.entries[keyOf(topic)].LostSince.IsZero() {
 		return // it was in force until the stop
 	}
 	hasOther := !last.TopicID.IsZero()
-	if known && hasOther || (known || hasOther) && s.options.Records.Complete() && !s.restorable(name, id) {
+	if known && hasOther || (known || hasOther) && s.options.Records.Complete() && !s.index.restorable(name, id) {
 		topic.Status = meta.KafkaTopicStatus{}
 	}
 }
 
 // declareManifests reports the topics in files that lack the id of a live topic. It includes the
 // documents that are ignored or refused, and runs before their status is written.
-// +checklocks:s.writeMu
-func (s *Store) declareManifests() {
+func (s *settler) declareManifests() {
 	if s.options.Records == nil {
 		return
 	}
-	for _, file := range s.files {
+	for _, file := range s.index.files {
 		for _, name := range file.hints.names {
 			s.options.Records.Declared(name)
 		}
@@ -77,7 +74,7 @@ func (s *Store) declareManifests() {
 			if !ok {
 				continue
 			}
-			if _, live := s.ids[topic.Status.TopicID]; !live {
+			if _, live := s.index.ids[topic.Status.TopicID]; !live {
 				s.options.Records.Declared(topic.KafkaName())
 			}
 		}
@@ -87,11 +84,10 @@ func (s *Store) declareManifests() {
 // returnTopics gives the manifests without a topic the removed topics of their names. It runs after
 // the deletions of a settling, so that a topic passes to a resource of another name in one step.
 // removed has the status of the topics that those have removed, which the trash may lack yet.
-// +checklocks:s.writeMu
-func (s *Store) returnTopics(removed map[meta.UUID]meta.KafkaTopicStatus) {
+func (s *settler) returnTopics(removed map[meta.UUID]meta.KafkaTopicStatus) {
 	var waiting, holders []*meta.KafkaTopic
-	for key, place := range s.places {
-		topic, ok := s.current(key).(*meta.KafkaTopic)
+	for key, place := range s.index.places {
+		topic, ok := s.catalog.current(key).(*meta.KafkaTopic)
 		switch {
 		case !ok:
 		case !topic.Status.TopicID.IsZero():
@@ -117,15 +113,14 @@ func (s *Store) returnTopics(removed map[meta.UUID]meta.KafkaTopicStatus) {
 
 // returnTopic reports whether the resource has got a topic. The reconciler then treats its spec as an
 // edit of that topic, so one that it refuses changes nothing.
-// +checklocks:s.writeMu
-func (s *Store) returnTopic(topic *meta.KafkaTopic, removed map[meta.UUID]meta.KafkaTopicStatus) bool {
+func (s *settler) returnTopic(topic *meta.KafkaTopic, removed map[meta.UUID]meta.KafkaTopicStatus) bool {
 	name := topic.KafkaName()
 	last, inTrash := s.lastRecords(name)
 	// The reconciler itself finds open partitions that were never removed.
-	if !inTrash && s.retired[last.TopicID] != fileRemoved {
+	if !inTrash && s.index.retired[last.TopicID] != fileRemoved {
 		return false
 	}
-	if _, taken := s.ids[last.TopicID]; taken || !s.restorable(name, last.TopicID) {
+	if _, taken := s.index.ids[last.TopicID]; taken || !s.index.restorable(name, last.TopicID) {
 		return false
 	}
 	if status, ok := removed[last.TopicID]; ok {
@@ -135,12 +130,12 @@ func (s *Store) returnTopic(topic *meta.KafkaTopic, removed map[meta.UUID]meta.K
 	// Without topicName it is not served yet, so its old retention cannot act before the new one is known.
 	next.Status.TopicID, next.Status.TopicName = last.TopicID, ""
 	next.Status.PartitionCount, next.Status.Config = last.PartitionCount, last.Config
-	s.publish(meta.Modified, next, false)
+	s.index.publish(meta.Modified, next, false)
 	s.logger.Info("a manifest gets the records of its removed topic",
 		"resource", keyOf(topic).String(), "topic", name, "topicId", last.TopicID.String())
 	return true
 }
 
-func (s *Store) restorable(name string, id meta.UUID) bool {
-	return s.options.Restorable != nil && s.options.Restorable(name, id)
+func (x *index) restorable(name string, id meta.UUID) bool {
+	return x.options.Restorable != nil && x.options.Restorable(name, id)
 }

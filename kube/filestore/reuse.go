@@ -14,24 +14,24 @@ import (
 func (s *Store) ReleaseTopicIDs(ids []meta.UUID) error {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	if err := s.writable(); err != nil {
+	if err := s.index.writable(); err != nil {
 		return err
 	}
-	before := s.journal.retired
-	s.journal.retired = slices.DeleteFunc(slices.Clone(before), func(line retiredTopic) bool {
+	before := s.index.journal.retired
+	s.index.journal.retired = slices.DeleteFunc(slices.Clone(before), func(line retiredTopic) bool {
 		id, _ := line.departure()
 		return slices.Contains(ids, id)
 	})
-	if len(s.journal.retired) < len(before) {
+	if len(s.index.journal.retired) < len(before) {
 		// A start that found such a line would delete the new topic's records.
-		s.journal.stale = true
-		if err := s.journal.flush(); err != nil {
-			s.journal.retired = before
+		s.index.journal.stale = true
+		if err := s.index.journal.flush(); err != nil {
+			s.index.journal.retired = before
 			return fmt.Errorf("the resource journal cannot be written: %w", err)
 		}
 	}
 	for _, id := range ids {
-		delete(s.retired, id)
+		delete(s.index.retired, id)
 	}
 	return nil
 }

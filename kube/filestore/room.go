@@ -43,6 +43,23 @@ type Memory struct {
 	Gap *meta.ACLGapSignal
 }
 
+// loader decides which manifests of a file fit into memory, and which wait. Owner: Store.writeMu.
+type loader struct {
+	*environment
+	catalog *catalog
+	index   *index
+
+	// room is that of the look under way, or nil until it is needed.
+	room *room
+	// listed counts the waitingDocuments of all files.
+	listed          int
+	reportedWaiting int
+	// missing is anyMissing as of the beginning of the last scan.
+	missing bool
+	// withoutJournal is set during a first scan that has only the files to go by.
+	withoutJournal bool
+}
+
 // room is what one look at the files may still load.
 type room struct {
 	freeBytes int64
@@ -54,21 +71,20 @@ type room struct {
 }
 
 // currentRoom does not go by the share alone, which lags behind the store and is empty at a start.
-// +checklocks:s.writeMu
-func (s *Store) currentRoom() *room {
-	if s.room != nil {
-		return s.room
+func (l *loader) currentRoom() *room {
+	if l.room != nil {
+		return l.room
 	}
-	memory := s.options.Memory
+	memory := l.options.Memory
 	r := &room{claimants: map[string]int{}, wanted: map[uint64]bool{}}
 	var storedBytes int64
-	for key := range s.places {
-		if object := s.current(key); object != nil {
+	for key := range l.index.places {
+		if object := l.catalog.current(key); object != nil {
 			storedBytes += r.count(object, memory)
 		}
 	}
-	for key, entry := range s.journal.entries {
-		if s.places[key] != nil || !entry.LostSince.IsZero() {
+	for key, entry := range l.index.journal.entries {
+		if l.index.places[key] != nil || !entry.LostSince.IsZero() {
 			continue
 		}
 		// The first scan is about to load it. lastGood reports an entry that cannot be read.
@@ -79,11 +95,11 @@ func (s *Store) currentRoom() *room {
 			}
 		}
 	}
-	for _, file := range s.files {
+	for _, file := range l.index.files {
 		r.freeBytes -= file.extraBytes()
 	}
 	r.freeBytes += memory.Share.LimitBytes() - max(memory.Share.UsedBytes(), storedBytes)
-	s.room = r
+	l.room = r
 	return r
 }
 
@@ -113,19 +129,17 @@ func secretsOf(object meta.Object) []string {
 }
 
 // hasRoomFor reports whether a document would be loaded now.
-// +checklocks:s.writeMu
-func (s *Store) hasRoomFor(document waitingDocument) bool {
-	r := s.currentRoom()
+func (l *loader) hasRoomFor(document waitingDocument) bool {
+	r := l.currentRoom()
 	return document.neededBytes <= r.freeBytes || r.wanted[document.key]
 }
 
 // load decides on a parsed document, and takes its memory from the room if it is loaded.
-// +checklocks:s.writeMu
-func (s *Store) load(document parsedDocument) (_ waitingDocument, loaded bool) {
-	if s.places[document.key] != nil || s.journal.entries[document.key] != nil {
+func (l *loader) load(document parsedDocument) (_ waitingDocument, loaded bool) {
+	if l.index.places[document.key] != nil || l.index.journal.entries[document.key] != nil {
 		return waitingDocument{}, true // an edit may revoke access or lengthen a retention
 	}
-	memory, object, r := s.options.Memory, document.object, s.currentRoom()
+	memory, object, r := l.options.Memory, document.object, l.currentRoom()
 	priority, claim := memory.Priority(object), claimOf(object)
 	storedBytes := capacity.Of(object).Bytes()
 	bytes := storedBytes + capacity.GrowthBytes(object, memory.DefaultPartitions)
@@ -140,8 +154,8 @@ func (s *Store) load(document parsedDocument) (_ waitingDocument, loaded bool) {
 		waiting.neededBytes -= capacity.OverdraftBytes(memory.Share)
 	}
 	switch {
-	case s.hasRoomFor(waiting), wasInForce && s.withoutJournal:
-	case priority == capacity.Required && s.claims[claim]+r.claimants[claim] < requiredClaimants:
+	case l.hasRoomFor(waiting), wasInForce && l.withoutJournal:
+	case priority == capacity.Required && l.index.claims[claim]+r.claimants[claim] < requiredClaimants:
 		r.claimants[claim]++
 	case isTopic && r.refused < refusedTopics && storedBytes <= refusedTopicBytes && !hasPartitions(object):
 		r.refused++
@@ -158,16 +172,15 @@ func hasPartitions(topic meta.Object) bool { return topic.(*meta.KafkaTopic).Sta
 
 // checkSize refuses a document whose parsing alone could get the broker killed, unless it may be
 // that of a large resource in force and has hardly grown.
-// +checklocks:s.writeMu
-func (s *Store) checkSize(segment string) error {
+func (l *loader) checkSize(segment string) error {
 	if len(segment) < smallDocumentBytes {
 		return nil
 	}
 	bytes := int64(yamltext.EstimateValues(segment))*parseValueBytes + int64(len(segment))*parseTextCopies
-	if bytes <= parseShares*s.options.Memory.Share.PlannedBytes() {
+	if bytes <= parseShares*l.options.Memory.Share.PlannedBytes() {
 		return nil
 	}
-	for key, entry := range s.journal.entries {
+	for key, entry := range l.index.journal.entries {
 		grown := entry.FileBytes > 0 && int64(len(segment)) > entry.FileBytes+entry.FileBytes/8
 		if entry.Spec == nil && !grown && strings.Contains(segment, key.Name) {
 			return nil

@@ -131,7 +131,7 @@ func lifeOfTopics(t *testing.T, n, perFile int) map[string]work {
 	steps["one edit"] = d.measure(func() {
 		s.writeMu.Lock()
 		defer s.writeMu.Unlock()
-		s.scan(time.Now().Add(time.Minute))
+		s.scanner.scan(time.Now().Add(time.Minute))
 	})
 	if got := *mustTopic(t, s, "t0").Spec.Partitions; got != 12 {
 		t.Fatalf("%d partitions after the edit", got)

@@ -11,7 +11,7 @@ import (
 // UpdateWithStatus is Update and UpdateStatus as one write. Neither a watcher nor the start after a crash
 // finds the new spec with the old status.
 func (s *Store) UpdateWithStatus(ctx context.Context, object meta.Object) (meta.Object, error) {
-	write := s.statusUpdate(object)
+	write := statusUpdate(object)
 	if write.op != writeFailed {
 		write.op, write.object = writeChange, object
 	}

@@ -57,7 +57,7 @@ func (s *Store) firstUnreadable(matches func(hints) bool) (first string) {
 	}
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	for path, file := range s.files {
+	for path, file := range s.index.files {
 		if matches(file.hints) && (first == "" || path < first) {
 			first = path
 		}

@@ -14,8 +14,8 @@ func (s *Store) UnreadablePaths() (paths []string) {
 	}
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	for _, path := range slices.Sorted(maps.Keys(s.files)) {
-		if s.files[path].broken != nil {
+	for _, path := range slices.Sorted(maps.Keys(s.index.files)) {
+		if s.index.files[path].broken != nil {
 			paths = append(paths, path)
 		}
 	}

@@ -57,9 +57,9 @@ func populated(found map[string]vfs.Entry) map[string]bool {
 }
 
 // nearestDir is the closest directory above a path that exists.
-func (s *Store) nearestDir(path string) string {
+func (s *scanner) nearestDir(path string) string {
 	dir := filepath.Dir(path)
-	for dir != filepath.Dir(dir) && !s.exists(dir) {
+	for dir != filepath.Dir(dir) && !exists(s.fs, dir) {
 		dir = filepath.Dir(dir)
 	}
 	return dir
@@ -67,9 +67,8 @@ func (s *Store) nearestDir(path string) string {
 
 // forgetVanished drops or holds the files that a walk did not find, and says whether that
 // changed anything. mounts are those of the walk before.
-// +checklocks:s.writeMu
-func (s *Store) forgetVanished(found map[string]vfs.Entry, mounts map[string]string) (changed bool) {
-	for path, w := range s.waiting {
+func (s *scanner) forgetVanished(found map[string]vfs.Entry, mounts map[string]string) (changed bool) {
+	for path, w := range s.index.waiting {
 		if _, ok := found[path]; ok {
 			w.unmounted = false
 			continue
@@ -77,13 +76,13 @@ func (s *Store) forgetVanished(found map[string]vfs.Entry, mounts map[string]str
 		before := mounts[filepath.Dir(path)]
 		w.unmounted = w.unmounted || before != "" && before != mountOf(s.fs, s.nearestDir(path))
 		if !w.unmounted {
-			s.forgetWaiting(path)
+			s.loader.forgetWaiting(path)
 			changed = true
 		}
 	}
 	var manifests map[string]bool
-	guarded := s.journal.present() // else allGone decides
-	for path, file := range s.files {
+	guarded := s.index.journal.present() // else allGone decides
+	for path, file := range s.index.files {
 		if _, ok := found[path]; ok {
 			continue
 		}
@@ -101,11 +100,11 @@ func (s *Store) forgetVanished(found map[string]vfs.Entry, mounts map[string]str
 		}
 		switch why {
 		case nil:
-			delete(s.files, path)
+			delete(s.index.files, path)
 		case file.vanished:
 			continue
 		default:
-			s.files[path] = held(path, file, why)
+			s.index.files[path] = held(path, file, why)
 		}
 		changed = true
 	}
@@ -127,14 +126,13 @@ func held(path string, old *resourceFile, why error) *resourceFile {
 
 // holdEmptied holds, at a start, the read-only files of the journal whose directory is
 // there and has no manifest: its volume is empty or not mounted.
-// +checklocks:s.writeMu
-func (s *Store) holdEmptied(found map[string]vfs.Entry, remembered map[string][]*journalEntry) {
+func (s *scanner) holdEmptied(found map[string]vfs.Entry, remembered map[string][]*journalEntry) {
 	manifests := populated(found)
 	for relative, entries := range remembered {
 		path := filepath.Join(s.options.Dir, relative)
-		if dir := filepath.Dir(path); entries[0].ReadOnly && s.files[path] == nil && !manifests[dir] && s.exists(dir) {
-			s.files[path] = held(path, s.lastGood(entries), errEmptied)
-			s.files[path].readOnly = errEmptied
+		if dir := filepath.Dir(path); entries[0].ReadOnly && s.index.files[path] == nil && !manifests[dir] && exists(s.fs, dir) {
+			s.index.files[path] = held(path, s.lastGood(entries), errEmptied)
+			s.index.files[path].readOnly = errEmptied
 		}
 	}
 }

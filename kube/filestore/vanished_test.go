@@ -148,7 +148,7 @@ func TestReadErrorIsNoEndOfFile(t *testing.T) {
 	wantNames(t, s, "started with a bad sector", "a b")
 	disk.failing.Store(false)
 	s.writeMu.Lock()
-	s.scan(time.Now().Add(time.Hour)) // size and time are as they were
+	s.scanner.scan(time.Now().Add(time.Hour)) // size and time are as they were
 	s.writeMu.Unlock()
 	if !fileIsValid(t, s, "b") {
 		t.Error("the file is not read again")

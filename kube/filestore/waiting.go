@@ -89,45 +89,42 @@ func (w *waitingFile) unchanged(file *resourceFile) *documentFilter {
 }
 
 // parseWithinRoom parses new content of a file, and leaves out what has to wait.
-// +checklocks:s.writeMu
-func (s *Store) parseWithinRoom(path, text string) ([]parsedDocument, *waitingFile, error) {
+func (l *loader) parseWithinRoom(path, text string) ([]parsedDocument, *waitingFile, error) {
 	waiting := &waitingFile{neededBytes: math.MaxInt64}
-	if s.options.Memory == nil {
-		documents, err := s.files[path].reparse(text, nil)
+	if l.options.Memory == nil {
+		documents, err := l.index.files[path].reparse(text, nil)
 		return documents, waiting, err
 	}
-	filter := roomFilter{store: s, before: s.waiting[path].bySum(), waiting: waiting}
-	documents, err := s.files[path].reparse(text, &documentFilter{skip: filter.skip, keep: filter.keep})
+	filter := roomFilter{loader: l, before: l.index.waiting[path].bySum(), waiting: waiting}
+	documents, err := l.index.files[path].reparse(text, &documentFilter{skip: filter.skip, keep: filter.keep})
 	if err != nil { // its manifests wait for a repair, not for memory
 		waiting.documents, waiting.count = nil, 0
 	}
 	if errors.Is(err, errTooLarge) {
-		waiting.gap = gapOfUnparsed(yamltext.Decoded(text), s.files[path])
+		waiting.gap = gapOfUnparsed(yamltext.Decoded(text), l.index.files[path])
 	}
 	return documents, waiting, err
 }
 
-// roomFilter is called only within parseWithinRoom, which holds the store's writeMu.
+// roomFilter is the documentFilter of parseWithinRoom.
 type roomFilter struct {
-	store   *Store
+	loader  *loader
 	before  map[uint64]waitingDocument
 	waiting *waitingFile
 }
 
-// +checklocksignore
 func (f roomFilter) skip(segment string, sum uint64, at int) (bool, error) {
 	document, waited := f.before[sum]
-	if !waited || f.store.hasRoomFor(document) {
-		return false, f.store.checkSize(segment)
+	if !waited || f.loader.hasRoomFor(document) {
+		return false, f.loader.checkSize(segment)
 	}
 	document.at = int32(at)
 	f.waiting.add(document)
 	return true, nil
 }
 
-// +checklocksignore
 func (f roomFilter) keep(parsed parsedDocument) bool {
-	document, loaded := f.store.load(parsed)
+	document, loaded := f.loader.load(parsed)
 	if !loaded {
 		f.waiting.add(document)
 	}
@@ -148,72 +145,67 @@ func gapOfUnparsed(text string, inForce *resourceFile) meta.ACLGap {
 }
 
 // keepFile records what was read of a file. waiting is nil if there was no content.
-// +checklocks:s.writeMu
-func (s *Store) keepFile(path string, file *resourceFile, waiting *waitingFile) {
-	s.boundFile(path, file)
-	s.files[path] = file
+func (l *loader) keepFile(path string, file *resourceFile, waiting *waitingFile) {
+	l.boundFile(path, file)
+	l.index.files[path] = file
 	if waiting == nil {
 		return
 	}
-	if before := s.waiting[path]; before != nil && file.broken != nil {
+	if before := l.index.waiting[path]; before != nil && file.broken != nil {
 		before.gap, before.outdated = max(before.gap, waiting.gap), true
 		return
 	}
-	s.forgetWaiting(path)
+	l.forgetWaiting(path)
 	if waiting.count == 0 && waiting.gap == meta.ACLGapNone {
 		return
 	}
 	waiting.sizeBytes, waiting.modifiedMs, waiting.outdated = file.sizeBytes, file.modifiedMs, file.broken != nil
-	if s.listed+len(waiting.documents) > listedDocuments {
+	if l.listed+len(waiting.documents) > listedDocuments {
 		waiting.documents = nil
 	}
-	s.listed += len(waiting.documents)
-	s.waiting[path] = waiting
+	l.listed += len(waiting.documents)
+	l.index.waiting[path] = waiting
 	if file.broken == nil && len(file.keys()) == 0 {
-		delete(s.files, path)
+		delete(l.index.files, path)
 	}
 }
 
-// +checklocks:s.writeMu
-func (s *Store) forgetWaiting(path string) {
-	s.listed -= len(s.waiting[path].listed())
-	delete(s.waiting, path)
+func (l *loader) forgetWaiting(path string) {
+	l.listed -= len(l.index.waiting[path].listed())
+	delete(l.index.waiting, path)
 }
 
 // isDue reports whether a file should be read for what waits in it, even if it has not changed.
-// +checklocks:s.writeMu
-func (s *Store) isDue(path string) bool {
-	w, file := s.waiting[path], s.files[path]
+func (l *loader) isDue(path string) bool {
+	w, file := l.index.waiting[path], l.index.files[path]
 	if w == nil || file != nil && file.broken != nil {
 		return false
 	}
-	if slices.ContainsFunc(w.documents, s.hasRoomFor) {
+	if slices.ContainsFunc(w.documents, l.hasRoomFor) {
 		return true
 	}
 	// An unlisted manifest may be a second one of a resource that is about to be deleted.
-	return w.outdated || w.unlisted() && (w.neededBytes <= s.currentRoom().freeBytes || s.missing)
+	return w.outdated || w.unlisted() && (w.neededBytes <= l.currentRoom().freeBytes || l.missing)
 }
 
 // looksAsRead compares a file's size and time with those of the last read.
-// +checklocks:s.writeMu
-func (s *Store) looksAsRead(path string, stat vfs.Entry) bool {
-	if file := s.files[path]; file != nil {
+func (s *scanner) looksAsRead(path string, stat vfs.Entry) bool {
+	if file := s.index.files[path]; file != nil {
 		return !file.readFailed && file.sizeBytes == stat.SizeBytes && file.modifiedMs == stat.ModifiedMs
 	}
-	w := s.waiting[path]
+	w := s.index.waiting[path]
 	return w != nil && w.sizeBytes == stat.SizeBytes && w.modifiedMs == stat.ModifiedMs
 }
 
 // checkNotWaiting refuses to create a resource that would win over a waiting manifest.
-// +checklocks:s.writeMu
-func (s *Store) checkNotWaiting(object meta.Object) error {
+func (x *index) checkNotWaiting(object meta.Object) error {
 	key := keyOf(object)
-	if len(s.waiting) == 0 || isInternal(key, object) {
+	if len(x.waiting) == 0 || isInternal(key, object) {
 		return nil
 	}
 	sum, claim, secret := keySum(key), segmentSum(claimOf(object)), key.Kind == meta.KindSecret
 	same := func(d waitingDocument) bool { return d.key == sum || !secret && d.claim == claim }
-	for path, w := range s.waiting {
+	for path, w := range x.waiting {
 		if w.unlisted() && (!secret || w.secrets) || slices.ContainsFunc(w.documents, same) {
 			return fmt.Errorf("%s may be among the manifests that wait in %s: %w",
 				key, path, capacity.Refusal())
@@ -223,14 +215,13 @@ func (s *Store) checkNotWaiting(object meta.Object) error {
 }
 
 // reportWaiting runs after the loaded resources were published. It logs when waiting begins and ends.
-// +checklocks:s.writeMu
-func (s *Store) reportWaiting() {
-	memory := s.options.Memory
+func (l *loader) reportWaiting() {
+	memory := l.options.Memory
 	if memory == nil {
 		return
 	}
 	count, gap, first, gapFile := 0, meta.ACLGapNone, "", ""
-	for path, w := range s.waiting {
+	for path, w := range l.index.waiting {
 		count += int(w.count)
 		if w.count > 0 && (first == "" || path < first) {
 			first = path
@@ -239,21 +230,21 @@ func (s *Store) reportWaiting() {
 			gap, gapFile = w.gap, path
 		}
 	}
-	if count > 0 && s.reportedWaiting == 0 {
+	if count > 0 && l.reportedWaiting == 0 {
 		memory.Share.CountRefusal()
-		s.logger.Warn("new manifests are not loaded until there is memory for them", "manifests", count,
-			"files", len(s.waiting), "firstFile", first, "reason", capacity.Refusal())
-	} else if count == 0 && s.reportedWaiting > 0 {
-		s.logger.Info("no manifest waits for memory any more")
+		l.logger.Warn("new manifests are not loaded until there is memory for them", "manifests", count,
+			"files", len(l.index.waiting), "firstFile", first, "reason", capacity.Refusal())
+	} else if count == 0 && l.reportedWaiting > 0 {
+		l.logger.Info("no manifest waits for memory any more")
 	}
-	memory.Share.CountWaiting(count - s.reportedWaiting)
-	s.reportedWaiting = count
+	memory.Share.CountWaiting(count - l.reportedWaiting)
+	l.reportedWaiting = count
 	if gap > memory.Gap.Load() {
 		denied := "principals without a KafkaUser"
 		if gap == meta.ACLGapUnknown {
 			denied = "all but super users"
 		}
-		s.logger.Error("ACLs do not fit into memory; remove manifests, or raise the broker's memory limit",
+		l.logger.Error("ACLs do not fit into memory; remove manifests, or raise the broker's memory limit",
 			"file", gapFile, "deniedIfACLsAreEnforced", denied)
 	}
 	memory.Gap.Store(gap)

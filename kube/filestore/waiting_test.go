@@ -73,7 +73,7 @@ func TestWaitingManifestsAreKeptAndTakenUp(t *testing.T) {
 		path := filepath.Join(dir, "users.yaml")
 		s := openTight(t, dir, twoUsersBytes)
 		s.writeMu.Lock()
-		s.listed = listed
+		s.scanner.loader.listed = listed
 		s.writeMu.Unlock()
 		edit := func(names, want string) {
 			t.Helper()

@@ -3,53 +3,375 @@
 package filestore
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
+	"maps"
 
-	"golang.org/x/sys/unix"
-
-	"kaas/internal/vfs"
+	"kaas/kube/filestore/yamltext"
+	"kaas/meta"
 )
 
-// openForWriting says whether somebody has the file open for writing: what is in it
-// then is not what will be. The kernel grants a read lease only while nobody has
-// (fcntl(2), F_SETLEASE); a file system that is not local or has no leases, and a
-// file of another owner, tell nothing, which is false.
-//
-// Who opens the file for writing while the lease is held, some microseconds, waits
-// until it is given back.
-func openForWriting(fsys vfs.FS, path string) bool {
-	if !vfs.IsOS(fsys) || !leasesAreLocal(path) {
-		return false
+// writer carries out batches of requests. It takes in what users have just done to the files, checks
+// each write, hands its text to the disk, and publishes what has become durable. Owner: Store.writeMu.
+type writer struct {
+	*environment
+	catalog *catalog
+	index   *index
+	disk    *disk
+	scanner *scanner
+
+	// refreshed are the files that the batch under way has read, each with the error that
+	// keeps it from being written, if any.
+	refreshed map[string]error
+	// batchNames are the new resources of that batch.
+	batchNames []meta.Object
+}
+
+// commit does the writes in order. A second write to one resource sees the first
+// one done.
+func (w *writer) commit(writes []*fileWrite) {
+	var pending []*fileWrite
+	var changes []*fileChange
+	keys := make(map[resourceKey]bool, len(writes))
+	w.refresh(writes)
+	for _, write := range writes {
+		if keys[write.key] || w.disk.draftsAreFull(write.key) {
+			w.finish(pending, changes)
+			pending, changes = nil, nil
+			clear(keys)
+		}
+		change, object, err := w.prepare(write)
+		if write.done = true; change == nil || err != nil {
+			write.result, write.err = object, err
+			continue
+		}
+		keys[write.key] = true
+		if change.path != "" {
+			w.disk.claimed[change.path] = true
+		}
+		pending, changes = append(pending, write), append(changes, change)
 	}
-	file, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	w.finish(pending, changes)
+}
+
+// refresh takes in the files that a batch writes to, each once.
+func (w *writer) refresh(writes []*fileWrite) {
+	w.refreshed = make(map[string]error)
+	w.scanner.beginLook()
+	for changed := w.index.writable() == nil; changed; { // again when a resource may have moved to another file
+		changed = false
+		for _, write := range writes {
+			if w.index.holding {
+				return
+			}
+			place := w.index.places[write.key]
+			if place == nil || write.op == writeFailed || write.op == writeCreation {
+				continue
+			}
+			if _, done := w.refreshed[place.path]; !done {
+				differs, err := w.scanner.refreshFile(place.path)
+				w.refreshed[place.path], changed = err, changed || differs
+			}
+		}
+		if changed {
+			w.scanner.settler.settle(w.options.Clock())
+		}
+	}
+}
+
+// prepare decides what a write changes in which file; nil: nothing does, and object
+// or err is the result.
+func (w *writer) prepare(write *fileWrite) (change *fileChange, object meta.Object, err error) {
+	switch write.op {
+	case writeCreation:
+		return w.prepareCreation(write)
+	case writeChange:
+		return w.prepareChange(write)
+	case writeStatus:
+		return w.prepareStatus(write)
+	case writeDeletion:
+		return w.prepareDeletion(write)
+	}
+	return nil, nil, write.cause
+}
+
+// finish makes prepared writes durable and tells of them.
+func (w *writer) finish(pending []*fileWrite, changes []*fileChange) {
+	w.disk.writeChanges(changes)
+	for i, write := range pending {
+		change := changes[i]
+		if change.draft != nil && refusesWrites(change.err) {
+			write.err = w.judgeRefusal(write, change)
+		} else if change.err != nil {
+			write.err = unavailable(write.key, change.err)
+		}
+		if write.err != nil {
+			continue
+		}
+		if write.op == writeChange {
+			w.index.places[write.key].keys = nil // see keysChange
+		}
+		write.result = w.announce(change)
+	}
+	w.index.flushJournal()
+	clear(w.disk.claimed)
+	w.releaseNames()
+}
+
+// announce publishes a change that is durable.
+func (w *writer) announce(change *fileChange) meta.Object {
+	switch change.event {
+	case meta.Deleted:
+		if change.released != "" {
+			w.index.release(change.released, keyOf(change.object))
+		}
+		w.index.unpublish(keyOf(change.object), deletedByRequest)
+		return nil
+	case meta.Added:
+		w.index.places[keyOf(change.object)] = &placement{path: change.path}
+	}
+	return w.index.publish(change.event, change.object, change.path != "").Clone()
+}
+
+// prepareChange applies a merge patch to metadata and spec of a resource: to its object and, as text,
+// to its file.
+func (w *writer) prepareChange(write *fileWrite) (*fileChange, meta.Object, error) {
+	current, err := w.writableResource(write.key, write.version)
 	if err != nil {
-		return false
+		return nil, nil, err
 	}
-	defer file.Close() //nolint:errcheck // nothing was written
-	_, err = unix.FcntlInt(file.Fd(), unix.F_SETLEASE, unix.F_RDLCK)
-	if err == nil {
-		_, err = unix.FcntlInt(file.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	outline := w.index.outlineOf(write.key)
+	if outline != nil && write.object != nil && write.status == nil && w.index.places[write.key].keys == nil && differOnlyInACLs(current, write.object) {
+		if change, err := w.prepareSplice(write.key, current, authorizationOf(write.object)); change != nil || err != nil {
+			return change, nil, err
+		}
 	}
-	return errors.Is(err, unix.EAGAIN)
+	if fold := newACLFold(outline, cmp.Or(write.object, current)); fold != nil && write.patch["spec"] == nil {
+		change, object, err := w.prepareFolded(write, current, fold)
+		if !errors.Is(err, errNotFoldable) {
+			return change, object, err
+		}
+	}
+	return w.prepareFolded(write, current, nil)
 }
 
-// leasesAreLocal says that the kernel alone decides on a lease of the file. NFS and CIFS
-// refuse one with EAGAIN unless the server has delegated the file, which looks like a
-// writer that never closes it, and FUSE knows only the writers on this machine.
-func leasesAreLocal(path string) bool {
-	var stat unix.Statfs_t
-	return vfs.Local(path) || unix.Statfs(path, &stat) == nil && stat.Type == unix.TMPFS_MAGIC
+// prepareSplice returns nil if the ACLs cannot be spliced.
+func (w *writer) prepareSplice(key resourceKey, current meta.Object, wanted meta.Raw) (*fileChange, error) {
+	if wanted == authorizationOf(current) {
+		return nil, nil
+	}
+	d, document, err := w.disk.draftOf(key)
+	if err != nil {
+		return nil, err
+	}
+	text, outline := document.acls.splice(d.segments[document.at], wanted)
+	if outline == nil {
+		return nil, nil
+	}
+	document.object, document.acls = withAuthorization(document.object, wanted), outline
+	if err := d.set(document.at, text, document); err != nil {
+		return nil, err
+	}
+	next := withAuthorization(current, wanted)
+	next.Metadata.Generation++
+	return &fileChange{draft: d, event: meta.Modified, object: next}, nil
 }
 
-// fileIdentity tells a file that was written anew in its place from one that
-// replaced it: inode and time of birth, since inodes are used again at once. "" when
-// that can't be known.
-func fileIdentity(fsys vfs.FS, path string) string {
-	var stat unix.Statx_t
-	if !vfs.IsOS(fsys) || unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO|unix.STATX_BTIME, &stat) != nil || stat.Mask&unix.STATX_BTIME == 0 {
-		return ""
+func (w *writer) prepareFolded(write *fileWrite, current meta.Object, fold *aclFold) (*fileChange, meta.Object, error) {
+	short, wanted := fold.shorten(current, write.object)
+	tree, err := objectTree(short)
+	if err != nil {
+		return nil, nil, err
 	}
-	return fmt.Sprint(stat.Ino, " ", stat.Btime.Sec, " ", stat.Btime.Nsec)
+	patch := write.patch
+	if wanted != nil {
+		if patch, err = patchTo(wanted, tree); err != nil {
+			return nil, nil, err
+		}
+	}
+	next, err := patched(write.key, tree, patch)
+	if err == nil && next == nil && write.status != nil {
+		return w.prepareStatus(write)
+	}
+	if err != nil || next == nil {
+		return nil, current.Clone(), err
+	}
+	next = fold.restore(next)
+	var changes []yamltext.Change
+	if w.index.places[write.key].keys != nil {
+		changes = keysChange(current)
+	}
+	for _, block := range []string{"metadata", "spec", "data", "stringData"} {
+		if inner, ok := patch[block].(map[string]any); ok {
+			changes = append(changes, yamltext.Change{Key: block, Merge: inner})
+		}
+	}
+	if write.status != nil {
+		if err := setStatus(next, write.status); err != nil {
+			return nil, nil, err
+		}
+		changes = append(changes, yamltext.Change{Key: "status", Replace: write.status})
+	}
+	d, err := w.disk.patchDraft(write.key, changes, fold)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &fileChange{draft: d, event: meta.Modified, object: next}, nil, nil
+}
+
+// patchTo makes the merge patch that gives a resource the spec, labels and annotations of object.
+func patchTo(object meta.Object, have map[string]any) (map[string]any, error) {
+	want, err := objectTree(object)
+	if err != nil {
+		return nil, err
+	}
+	patch := make(map[string]any)
+	for _, field := range []string{"spec", "data", "stringData"} { // a Secret has no spec
+		if diff := yamltext.DiffPatch(yamltext.TreeAt(have, field), yamltext.TreeAt(want, field)); len(diff) > 0 {
+			patch[field] = diff
+		}
+	}
+	have, want = yamltext.TreeAt(have, "metadata"), yamltext.TreeAt(want, "metadata")
+	metadata := make(map[string]any)
+	for _, field := range []string{"labels", "annotations"} {
+		if diff := yamltext.DiffPatch(yamltext.TreeAt(have, field), yamltext.TreeAt(want, field)); len(diff) > 0 {
+			metadata[field] = diff
+		}
+	}
+	if len(metadata) > 0 {
+		patch["metadata"] = metadata
+	}
+	return patch, nil
+}
+
+// patched is the object after a merge patch; nil when that changes nothing.
+func patched(key resourceKey, before, patch map[string]any) (meta.Object, error) {
+	tree, ok := yamltext.MergePatch(cloneMappings(before), patch).(map[string]any)
+	if !ok {
+		return nil, fmt.Errorf("%s: %w", key, meta.ErrInvalid)
+	}
+	diff := yamltext.DiffPatch(before, tree)
+	if len(diff) == 0 {
+		return nil, nil
+	}
+	next, err := objectFromTree(key.Kind, tree)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w: %w", key, err, meta.ErrInvalid)
+	}
+	if _, changed := diff["spec"]; changed {
+		next.Meta().Generation++
+	}
+	return next, nil
+}
+
+// cloneMappings copies what a merge patch may change. Lists are shared, since it replaces them whole.
+func cloneMappings(tree map[string]any) map[string]any {
+	clone := maps.Clone(tree)
+	for key, value := range tree {
+		if inner, ok := value.(map[string]any); ok {
+			clone[key] = cloneMappings(inner)
+		}
+	}
+	return clone
+}
+
+func (w *writer) prepareStatus(write *fileWrite) (*fileChange, meta.Object, error) {
+	current, err := w.writableResource(write.key, write.version)
+	broken := errors.Is(err, errBrokenFile)
+	if err != nil && !broken {
+		return nil, nil, err
+	}
+	if broken {
+		current = w.catalog.current(write.key)
+	}
+	have, err := encodeStatus(current)
+	if err != nil {
+		return nil, nil, err
+	}
+	if string(have) == string(write.status) {
+		return nil, current.Clone(), nil
+	}
+	next := current.Clone()
+	if err := setStatus(next, write.status); err != nil {
+		return nil, nil, err
+	}
+	change := &fileChange{event: meta.Modified, object: next}
+	// A file that can't be parsed can't be patched: status is kept in memory
+	// and in the journal, and goes into the file when that is whole again. The
+	// status of a read-only file stays there.
+	if !broken && w.index.files[w.index.places[write.key].path].readOnly == nil {
+		change.draft, err = w.disk.patchStatus(write.key, orEmpty(write.status))
+	}
+	return change, nil, err
+}
+
+func orEmpty(status json.RawMessage) json.RawMessage {
+	if status == nil {
+		return json.RawMessage("{}")
+	}
+	return status
+}
+
+func (w *writer) prepareDeletion(write *fileWrite) (*fileChange, meta.Object, error) {
+	current, err := w.writableResource(write.key, "")
+	released := errors.Is(err, errBrokenFile) && (w.index.places[write.key].kept != nil || w.index.lostBy(write.key))
+	if released {
+		current, err = w.catalog.current(write.key), nil
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if write.uid != "" && current.Meta().UID != write.uid {
+		return nil, nil, fmt.Errorf("%s: another one has its name now: %write", write.key, meta.ErrConflict)
+	}
+	if write.version != "" && current.Meta().ResourceVersion != write.version {
+		return nil, nil, fmt.Errorf("%s: resourceVersion %s is not %s: %write", write.key, write.version, current.Meta().ResourceVersion, meta.ErrConflict)
+	}
+	path := w.index.places[write.key].path
+	if released { // the file does not hold it any more
+		return &fileChange{released: path, event: meta.Deleted, object: current}, nil, nil
+	}
+	d, err := w.disk.cutFromDraft(write.key)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &fileChange{draft: d, event: meta.Deleted, object: current}, nil, nil
+}
+
+// errBrokenFile is the state of a resource whose file can't be read any more.
+var errBrokenFile = errors.New("its file is broken")
+
+// writableResource returns the current object if a write to it may go on. The
+// batch has taken in what a user may have just done to the file.
+func (w *writer) writableResource(key resourceKey, version string) (meta.Object, error) {
+	if err := w.index.writable(); err != nil {
+		return nil, fmt.Errorf("%s: %write", key, err)
+	}
+	if place := w.index.places[key]; place != nil && w.refreshed[place.path] != nil {
+		return nil, unavailable(key, w.refreshed[place.path])
+	}
+	current, place := w.catalog.current(key), w.index.places[key]
+	if current != nil && place.kept != nil {
+		return nil, fmt.Errorf("%s: %write: %s: %write: %write", key, errBrokenFile, place.path, place.kept, meta.ErrInvalid)
+	}
+	if current == nil || !place.missingSince.IsZero() || w.index.files[place.path] == nil {
+		return nil, fmt.Errorf("%s: %write", key, meta.ErrNotFound)
+	}
+	if version != "" && version != current.Meta().ResourceVersion {
+		return nil, fmt.Errorf("%s: resourceVersion %s is not %s: %write", key, version, current.Meta().ResourceVersion, meta.ErrConflict)
+	}
+	if file := w.index.files[place.path]; file.broken != nil {
+		return nil, fmt.Errorf("%s: %write: repair %s first: %write: %write", key, errBrokenFile, place.path, file.broken, meta.ErrInvalid)
+	}
+	return current, nil
+}
+
+// unavailable marks errors of the disk; a conflict is none.
+func unavailable(key resourceKey, err error) error {
+	if errors.Is(err, meta.ErrConflict) {
+		return fmt.Errorf("%s: %w", key, err)
+	}
+	return fmt.Errorf("%s: %w: %w", key, err, meta.ErrUnavailable)
 }
