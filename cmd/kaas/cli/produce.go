@@ -30,6 +30,9 @@ const (
 	clientBatchBytes = 96 << 20
 	// clientBufferBytes is what produce buffers beyond one batch before it stops reading.
 	clientBufferBytes = 32 << 20
+	// clientBufferRecords lets reading go on while a request with a full batch for each of several
+	// partitions waits for its response. With franz-go's 50,000, one such request takes all.
+	clientBufferRecords = 150_000
 )
 
 // Produce says how standard input becomes records.
@@ -143,7 +146,8 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 	p.maxBytes = min(max(p.maxBytes, 512), clientBatchBytes) // franz-go takes no less
 	compression, _ := compressionCodec(p.Compression)
 	options := []kgo.Opt{kgo.DefaultProduceTopic(p.Topic), kgo.ProducerBatchCompression(compression), kgo.ProducerBatchMaxBytes(p.maxBytes),
-		kgo.MaxBufferedBytes(int(p.maxBytes) + clientBufferBytes), kgo.StopProducerOnDataLossDetected()}
+		kgo.MaxBufferedBytes(int(p.maxBytes) + clientBufferBytes), kgo.MaxBufferedRecords(clientBufferRecords),
+		kgo.StopProducerOnDataLossDetected()}
 	if p.Partition != nil {
 		if err := checkPartitions(p.Topic, []int32{*p.Partition}, len(detail.Partitions)); err != nil {
 			return err
