@@ -220,7 +220,7 @@ kaas-bench: FORCE
 bench bench-compare bench-table bench-docs bench-check bench-baseline profile compat e2e: kaas-bench
 
 # The headline table: kaas beside Apache Kafka (Java and Maven, else without it), both with their defaults. It takes
-# about 15 minutes, alone. ROWS=produce-4,tail measures only these scenarios, and ROWS=all about 10 minutes of others;
+# about 15 minutes, alone. ROWS=produce-4,tail measures only these scenarios, ROWS=jobs the everyday jobs, and ROWS=all others;
 # ./kaas bench --list names them. Ctrl-C keeps the finished rows. A run in pieces is one table with make bench-table.
 # Only the pgo scenario needs kaas-without-profile. ROWS holds regular expressions, so kaas bench resolves it.
 # The targets of own-takeover and cloud-recovery are set against one release.
@@ -246,7 +246,7 @@ bench-compare: build
 bench-table: build
 	./kaas bench table --into '$(INTO)' $(BENCHFLAGS)
 
-## Performance: the tables and the plots of the docs, from the results of make bench ROWS=page
+## Performance: the tables and the plot of the docs, from the results of make bench ROWS=page
 bench-docs: build
 	./kaas bench table --into README.md,docs/benchmarks.md,docs/reference/benchmarks.md --plot docs/images/headline.svg $(BENCHFLAGS)
 

@@ -178,7 +178,7 @@ func TestInterruptedScenario(t *testing.T) {
 	}
 	dir := t.TempDir()
 	var out bytes.Buffer
-	if err := runAll(ctx, trialOptions(dir, "growth"), &out); !errors.Is(err, errInterrupted) {
+	if err := runAll(ctx, trialOptions(dir, "start-up"), &out); !errors.Is(err, errInterrupted) {
 		t.Errorf("%v\n%s", err, &out)
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) > 0 {
@@ -275,7 +275,7 @@ func TestPartsOfAComparison(t *testing.T) {
 
 func TestSelected(t *testing.T) {
 	t.Parallel()
-	if chosen, err := selected("tail, grow.*"); err != nil || len(chosen) != 2 || chosen[0].name != "tail" || chosen[1].name != "growth" {
+	if chosen, err := selected("tail, start.*"); err != nil || len(chosen) != 2 || chosen[0].name != "tail" || chosen[1].name != "start-up" {
 		t.Errorf("%v %v", chosen, err)
 	}
 	for _, rows := range []string{"none", "tail,none", "all none"} {

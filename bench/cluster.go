@@ -48,7 +48,7 @@ func withBrokers(o options, k *controlPlane, use func(*brokerSet) error) (err er
 			dir = filepath.Join(o.network.mounts[node], filepath.Base(dir))
 		}
 		// The first broker gets the internal topics. Small ones are spread before anything is measured.
-		broker, err := startBroker(o, idleLoad, fmt.Sprint("node.id=", node), "log.dirs="+dir,
+		broker, err := startBroker(o, driver.CostOfAByte(1), fmt.Sprint("node.id=", node), "log.dirs="+dir,
 			"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3")
 		if err != nil {
 			return err

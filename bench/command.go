@@ -42,7 +42,7 @@ type options struct {
 	host           string         // of the brokers' listeners; empty: a loopback address
 	CPUProfiles    string         // the directory for profiles of the share scenarios; empty: none are taken
 	pprofAddress   string         // of kaas, for CPUProfiles
-	Topics         int            // in kubernetes-operator; kubernetes-apply uses a part of them
+	Topics         int            // in cluster-topics; cluster-failover has a fifth as many partitions
 	Headline       headlineOptions
 	headline       *headline // started before the first scenario that needs it
 	Volume         volumeOptions
@@ -75,11 +75,12 @@ fdatasync, or a raw loop (socket read, CRC32C, append, and the cheaper of sendfi
 mmap+write). Each result row has its commit, host and spread.
 A failed scenario is reported as a row, and makes the exit code 1.
 
-Run it on an otherwise idle machine. --rows all runs the scenarios against this
-machine's limits, in about 10 minutes. You can run scenarios in parts and combine the
-results with bench table. Ctrl-C keeps the rows of the finished scenarios.
+Run it on an otherwise idle machine. --rows jobs times everyday jobs beside Kafka.
+--rows all runs the scenarios against this machine's limits, in about 10 minutes. You
+can run scenarios in parts and combine the results with bench table. Ctrl-C keeps the
+rows of the finished scenarios.
 
-The three-brokers, cluster-* and kubernetes-* scenarios need KUBERNETES_BIN, a directory
+The three-brokers and cluster-* scenarios need KUBERNETES_BIN, a directory
 with etcd, kube-apiserver and kubectl. The bucket-* scenarios run in the repository, and
 install an S3 server with micromamba. The cloud-* scenarios and readme-cloud simulate a
 cloud disk, which needs root, FUSE and loop devices.
@@ -148,7 +149,7 @@ func Command() *cobra.Command {
 	flags.IntVar(&o.Rounds, "rounds", 2, "number of A B B A rounds")
 	flags.StringVar(&o.CPUProfiles, "cpu-profiles", "", "directory for CPU profiles of kaas, for which the share scenarios repeat each load")
 	flags.IntVar(&o.Starts, "starts", 15, "number of broker starts to measure")
-	flags.IntVar(&o.Topics, "kubernetes-topics", 10_000, "topics in kubernetes-operator and cluster-topics; kubernetes-apply uses a tenth of them, and cluster-failover a fifth as partitions of each broker")
+	flags.IntVar(&o.Topics, "kubernetes-topics", 10_000, "topics in cluster-topics; cluster-failover uses a fifth of them as partitions of each broker")
 	o.Volume.addFlags(command)
 	command.AddCommand(generator.Command(), syncLoopCommand(), generator.FramesCommand(), rawCommand(), compareCommand(self), goals.Command(), profileCommand(self), checkCommand(self), baselineCommand(self))
 	return command

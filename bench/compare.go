@@ -143,7 +143,7 @@ func (o compareOptions) startOurs() (*contender, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &contender{name: "kaas", address: ours.address, tls: ours.driver.TLS, process: ours.Process, dir: ours.dir, command: ours.arguments, memory: o.memory}, nil
+	return &contender{name: "kaas", address: ours.address, httpAddress: ours.httpAddress, tls: ours.driver.TLS, process: ours.Process, dir: ours.dir, command: ours.arguments, memory: o.memory}, nil
 }
 
 // present are the sides that exist: the headline can run without a rival.
@@ -233,6 +233,7 @@ func (o compareOptions) parts(sides [2]*contender, out io.Writer) (parts []part)
 // time is not known.
 type contender struct {
 	name, address string
+	httpAddress   string              // of kaas
 	tls           *driver.TLSListener // where the contests with tls connect
 	mu            sync.Mutex          // process is written with it, and read with it by kill: all else is of the run's goroutine
 	process       *rig.Process

@@ -6,6 +6,7 @@
 //
 //   - driver, which sends prepared requests;
 //   - generator, which has the two commands that kaas itself runs, bench load and bench frames;
+//   - jobs, which has the everyday jobs that are timed with a real client;
 //   - rig, which runs and measures processes;
 //   - goals, which has the format of the results, their targets and their tables.
 //

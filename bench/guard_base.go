@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -151,14 +152,19 @@ func (r *guardResult) measureTimed(base, now guardOptions, accepted acceptedRows
 		}
 	}
 	loads = append(loads, linkGuardLoads(text, base, now, out)...)
-	if len(loads) == 0 {
-		return fmt.Errorf("--only: no load has %q in its name; try paced, saturated, link or cloud", text)
+	jobs := jobsGuardLoads(text, base, now)
+	if len(loads)+len(jobs) == 0 {
+		return fmt.Errorf("--only: no load has %q in its name; try paced, saturated, link, jobs or cloud", text)
 	}
-	for _, load := range loads {
+	for _, load := range slices.Concat(loads, jobs) {
 		r.timed = append(r.timed, load.Rows...)
 	}
 	for _, row := range r.timed {
 		row.Limit *= 1 + accepted.increase(row.Name)
 	}
-	return measurePairs(loads, now.Rounds, deadline)
+	if err := measurePairs(loads, now.Rounds, deadline); err != nil {
+		return err
+	}
+	// One round finds the suspects among the many jobs, and only those get more.
+	return measurePairs(jobs, 1, time.Now().Add(2*time.Minute))
 }

@@ -6,14 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"time"
 
-	"kaas/bench/driver"
 	"kaas/bench/rig"
+	"kaas/internal/parallel"
 	"kaas/internal/testkit/kubeenv"
 )
 
@@ -103,30 +102,11 @@ func (k *controlPlane) awaitReconciled(operator *subject, namespace, name string
 	}
 }
 
-// awaitAllReconciled is awaitReconciled for all topics of a namespace.
-func (k *controlPlane) awaitAllReconciled(operator *subject, namespace string) error {
-	for next := ""; ; {
-		var page struct {
-			Metadata struct{ Continue string }
-			Items    []struct {
-				Metadata struct{ Name string }
-				Status   struct{ TopicID string }
-			}
-		}
-		if err := k.Do(k.ctx, http.MethodGet, topicsPath(namespace)+"?limit=500&continue="+url.QueryEscape(next), nil, &page); err != nil {
-			return err
-		}
-		for _, topic := range page.Items {
-			if topic.Status.TopicID == "" {
-				if err := k.awaitReconciled(operator, namespace, topic.Metadata.Name); err != nil {
-					return err
-				}
-			}
-		}
-		if next = page.Metadata.Continue; next == "" {
-			return nil
-		}
-	}
+// createTopics has four writers.
+func (k *controlPlane) createTopics(namespace string, names []string) error {
+	return errors.Join(parallel.Map(len(names), 4, func(i int) error {
+		return k.Do(k.ctx, http.MethodPost, topicsPath(namespace), newTopicObject(names[i]), nil)
+	})...)
 }
 
 // startOperator returns when the operator has been elected and has reconciled one new topic.
@@ -149,26 +129,6 @@ func (k *controlPlane) startOperator(o options, namespace string) (*subject, err
 		return nil, errors.Join(err, s.close())
 	}
 	return s, nil
-}
-
-// startCluster starts an operator and a broker in a new namespace. Closing the broker ends both.
-func (k *controlPlane) startCluster(o options, l driver.Load) (broker *subject, namespace string, err error) {
-	if namespace, err = k.Namespace(k.ctx); err != nil {
-		return nil, "", err
-	}
-	operator, err := k.startOperator(o, namespace)
-	if err != nil {
-		return nil, "", err
-	}
-	o.brokerFlags = []string{"--kubeconfig", k.Kubeconfig, "--namespace", namespace}
-	if broker, err = startBroker(o, l); err != nil {
-		return nil, "", errors.Join(err, operator.close())
-	}
-	broker.operator = operator
-	if _, err := awaitReady(broker); err != nil {
-		return nil, "", errors.Join(err, broker.close())
-	}
-	return broker, namespace, nil
 }
 
 // thousands writes a count below a million with a comma, as the names of rows do.

@@ -9,11 +9,11 @@ import (
 func TestKubernetesScenariosRunOnlyByName(t *testing.T) {
 	t.Parallel()
 	for _, s := range scenarios() {
-		if strings.HasPrefix(s.name, "kubernetes") || strings.HasPrefix(s.name, clusterScenario) {
+		if strings.HasPrefix(s.name, clusterScenario) {
 			t.Errorf("%s is part of the default run", s.name)
 		}
 	}
-	for rows, want := range map[string]int{"kubernetes.*": 2, "cluster": 5, "cluster-idle": 1} {
+	for rows, want := range map[string]int{"cluster": 5, "cluster-idle": 1} {
 		if chosen, err := selected(rows); err != nil || len(chosen) != want {
 			t.Errorf("%s selects %d scenarios, want %d: %v", rows, len(chosen), want, err)
 		}
@@ -21,7 +21,7 @@ func TestKubernetesScenariosRunOnlyByName(t *testing.T) {
 }
 
 func TestKubernetesScenarioFailsWithoutPrograms(t *testing.T) {
-	chosen, err := selected("kubernetes-apply")
+	chosen, err := selected("cluster-topics")
 	if err != nil {
 		t.Fatal(err)
 	}

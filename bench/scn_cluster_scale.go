@@ -69,7 +69,7 @@ func clusterTopics(o options, k *controlPlane, out io.Writer) (figures []figure,
 
 func (c *topicCosts) measure(k *controlPlane, s *brokerSet, count int) error {
 	topics, began := numbered("topic", count), time.Now()
-	if err := k.createTopics(s.namespace, count); err != nil {
+	if err := k.createTopics(s.namespace, topics); err != nil {
 		return err
 	}
 	if err := s.awaitServed(topics); err != nil {
@@ -123,4 +123,12 @@ func (s *brokerSet) awaitServed(topics []string) error {
 		}
 	}
 	return nil
+}
+
+func numbered(prefix string, n int) []string {
+	names := make([]string, n)
+	for i := range names {
+		names[i] = fmt.Sprintf("%s-%05d", prefix, i)
+	}
+	return names
 }

@@ -33,7 +33,7 @@ func readmePart(name, load string) ([]scenario, error) {
 
 func readmeScenariosOf(loads []string) []scenario {
 	run := func(o options, out io.Writer) ([]figure, error) { return againstKafka(o, out, loads) }
-	const about = "the README's loads on kaas, and on Kafka with and without syncs: "
+	const about = "the README's loads on kaas and Kafka, each with and without syncs: "
 	return []scenario{
 		{goals.ReadmeCloud, about + "the simulated disk", 200 * len(loads), 0, onCloud(run)},
 		{goals.ReadmeOwn, about + "the disk of --data", 170 * len(loads), 0, run},
@@ -83,6 +83,7 @@ func againstKafka(o options, out io.Writer, loads []string) (figures []figure, e
 		}
 		warm.Volume.LoadTime = o.Headline.RowWarmUp
 		rows, err := runInTurn(o, out, []string{goals.AckP50, goals.AckP99, goals.CPUShare, goals.Throughput},
+			onKaas(goals.UnsyncedSide, l.load, [2]string{"flush.messages", neverFlush}),
 			onKafka(kafka, kafkaRival, l.load), onKaas("kaas", l.load),
 			onKafka(kafka, goals.SyncedKafkaSide, l.load, [2]string{"flush.messages", "1"}))
 		for _, row := range rows {

@@ -25,10 +25,6 @@ func shareScenarios() []scenario {
 		// Without these, most of 16 consumers would wait 5 s for their first assignment.
 		{goals.SharePerf, "kafka-share-consumer-perf-test with 1 and 16 consumers on one partition, against Kafka", 140, 0, besideKafka(sharePerf,
 			"group.share.assignment.interval.ms=0", "group.share.assignor.offload.enable=false")},
-		{goals.ShareHeartbeats, "CPU of a heartbeat in share and streams groups with 10 times the members or tasks", 80, 0, besideKafka(heartbeatCost,
-			"group.share.max.size=1000", "group.streams.initial.rebalance.delay.ms=0",
-			"group.share.max.session.timeout.ms=600000", "group.share.session.timeout.ms=600000",
-			"group.streams.max.session.timeout.ms=600000", "group.streams.session.timeout.ms=600000")},
 	}
 }
 

@@ -32,15 +32,11 @@ type subject struct {
 	driver      *driver.Driver
 	children    *children
 	meter       *meter
-	operator    *subject // of a broker in cluster mode
 }
 
 func (s *subject) close() error {
 	if s.Process != nil {
 		s.Stop()
-	}
-	if s.operator != nil {
-		s.operator.Stop()
 	}
 	return os.RemoveAll(s.dir)
 }
@@ -261,12 +257,6 @@ func getPage(address, path string) (string, error) {
 		err = fmt.Errorf("GET %s: %s", path, response.Status)
 	}
 	return string(body), err
-}
-
-// idleCPU is the share of one processor that a subject uses for a while.
-func idleCPU(s *subject, length time.Duration) (float64, error) {
-	cpu, err := cpuOf(s, func() error { time.Sleep(length); return nil })
-	return 100 * cpu / length.Seconds(), err
 }
 
 const rawSide = "raw-"

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kaas/bench/goals"
+	"kaas/bench/jobs"
 	"kaas/bench/rig"
 )
 
@@ -46,7 +47,6 @@ func scenarios() []scenario {
 		{holesScenario, "a backlog of which 0.02 % was evicted, against sendfile", 25, 0, backlogWithHoles},
 		{"tail", "latency at a fixed rate, with and without a reader at the tail, quiet and among cold reads, stalled readers and idle polls", 220, 0, tailLatency},
 		{"start-up", "exec to ready, to the first acknowledged produce, idle memory", 25, 0, startUp},
-		{growthScenario, "1,000 to 10,000 topics and ACLs: a restart, one edit, the first write, CreateAcls", 75, 0, growth},
 		{"pgo", "what the build's profile gains, with a 95 % interval", 140, 0, profileGain},
 		{retainedScenario, "64 KB batches to 4 partitions while retention deletes, against the minimal server", 40, 0, produceWithRetention},
 		{"recovery", "a start after kill -9", 60, 0, recovery},
@@ -56,12 +56,10 @@ func scenarios() []scenario {
 // knownScenarios adds the headline, and those that run only when they are named, most because they need other programs.
 func knownScenarios() []scenario {
 	known := append(slices.Concat(headlineScenarios(), scenarios()),
+		jobsScenario(jobs.All...),
 		scenario{goals.Busiest, "the share of the CPU time that each goroutine takes under three saturating loads", 80, 0, busiest},
-		scenario{"scrape", "a scrape of 10,000 partitions with consumer lag in each", 20, 0, scrapeCost},
 		scenario{goals.FirstUse, "an ephemeral broker from exec to a group's first record and a first transaction, against Kafka", 90, 0, firstUses},
 		scenario{searchScenario, "kaas consume --grep against kcat and grep, and produce beside a search in the console", 150, 0, searchSpeed},
-		scenario{"kubernetes-apply", "1,000 topics from kubectl apply to served, against the apply alone", 150, 0, onKubernetes(applyToServed)},
-		scenario{"kubernetes-operator", "the operator's memory, idle and with 10,000 topics", 150, 0, onKubernetes(operatorMemory)},
 	)
 	return slices.Concat(known, clusterScenarios(), bucketScenarios(), shareScenarios(), mirrorScenarios(), linkScenarios(), sustainedScenarios())
 }
@@ -92,6 +90,9 @@ func selected(words string) (chosen []scenario, err error) {
 
 // scenariosNamed resolves the name of a group, or a regular expression for whole names.
 func scenariosNamed(word string) (named []scenario, err error) {
+	if name, isJob := strings.CutPrefix(word, goals.Jobs+"/"); isJob {
+		return oneJob(name)
+	}
 	if name, load, isPart := strings.Cut(word, "/"); isPart {
 		return readmePart(name, load)
 	}
@@ -219,6 +220,7 @@ func summary(figures []figure) string {
 	if table := goals.HeadlineOf(figures); table != "" {
 		text.WriteString("Both brokers have their defaults: kaas syncs before it acknowledges, and Kafka does not.\n" + table)
 	}
+	text.WriteString(goals.JobsOf(figures))
 	if with := targets(figures); len(with) > 0 {
 		text.WriteString(goals.TableOf(with))
 	}

@@ -73,33 +73,32 @@ type beater struct {
 	tasks    []kmsg.TaskIDs // to be reported as owned; nil if they were
 }
 
-// Settle joins the members, or finds them joined, and sends heartbeats until each has its final assignment.
-// It reports whether the first round changed nothing.
-func (g *HeartbeatGroup) Settle() (wasStable bool, err error) {
+// Settle joins the members, and sends heartbeats until each has its final assignment.
+func (g *HeartbeatGroup) Settle() (err error) {
 	c, err := dialCoordinator(g.Address, g.Name)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	for i := len(g.members); i < g.Members; i++ {
+	for i := range g.Members {
 		g.members = append(g.members, beater{id: base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "%16d", i))})
 	}
-	for round, deadline := 0, time.Now().Add(2*Patience); time.Now().Before(deadline); round++ {
+	for deadline := time.Now().Add(2 * Patience); time.Now().Before(deadline); {
 		stable := true
 		for i := range g.members {
 			m := &g.members[i]
 			before, reports := m.epoch, m.tasks != nil
 			if err := c.askUntilServed(g.request(m), m.receive); err != nil {
-				return false, fmt.Errorf("group %s: %w", g.Name, err)
+				return fmt.Errorf("group %s: %w", g.Name, err)
 			}
 			stable = stable && m.epoch == before && m.epoch == g.members[0].epoch && m.assigned && !reports && m.tasks == nil
 		}
 		if stable {
-			return round == 0, nil
+			return nil
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	return false, fmt.Errorf("group %s is not stable after %v", g.Name, 2*Patience)
+	return fmt.Errorf("group %s is not stable after %v", g.Name, 2*Patience)
 }
 
 // request has only what has changed, as that of a Java client.
@@ -143,16 +142,4 @@ func (m *beater) receive(answer kmsg.Response) (code int16) {
 		}
 	}
 	return code
-}
-
-// Storm returns a load in which the members of the settled group send their heartbeats in turn.
-func (g *HeartbeatGroup) Storm() *Storm {
-	const connections = 10
-	var frames [connections][][]byte
-	for i := range g.members {
-		frames[i%connections] = append(frames[i%connections], Encode(g.request(&g.members[i])))
-	}
-	// correlation id, tagged fields, throttle time
-	return &Storm{Address: g.Address, Connections: connections, InFlight: 1, Check: errorAt("a heartbeat", 4+1+4),
-		Frames: func(connection int) [][]byte { return frames[connection] }}
 }

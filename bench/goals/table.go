@@ -189,7 +189,7 @@ uncommitted changes), the start time of its run and the load average at that tim
 	flags.StringVar(&commit, "commit", "", "only rows of the commit with this hash prefix")
 	flags.StringVar(&since, "since", "", "only rows of runs that started at or after this RFC 3339 time")
 	flags.StringVar(&into, "into", "", "also replace the tables between the marker comments of these comma-separated documents")
-	flags.StringVar(&plot, "plot", "", "also draw the headline's comparison with Kafka into this SVG file, and the README's into sustained.svg beside it")
+	flags.StringVar(&plot, "plot", "", "also draw the headline's comparison with Kafka into this SVG file")
 	flags.BoolVar(&all, "all", false, "every row, also those of the references and of the load")
 	return command
 }
@@ -200,9 +200,10 @@ func writeTable(out io.Writer, lines []Line, all bool) {
 	if headline := HeadlineOf(figures); headline != "" {
 		fmt.Fprintln(out, headline)
 	}
+	fmt.Fprint(out, JobsOf(figures))
 	cells := [][]string{resultColumns}
 	for _, l := range lines {
-		if all || strings.HasPrefix(l.Side, "kaas") && !InHeadline(l.Scenario) {
+		if all || strings.HasPrefix(l.Side, "kaas") && !InHeadline(l.Scenario) && !l.isJob() {
 			cells = append(cells, resultCells(l))
 		}
 	}

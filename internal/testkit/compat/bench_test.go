@@ -10,12 +10,13 @@ import (
 	"testing"
 )
 
-// removedScenarios were in v0.6.0, but no user page named them.
+// removedScenarios were in v0.6.0, and docs/upgrade.md says what replaces them.
 var removedScenarios = strings.Fields(`
 	acls admin append bytes cli commits connections doctor drain durable durable-acks fan-out groups
 	idle micro monitoring partitions profiling retention storm tls
 	cloud-backlog cloud-batches cloud-perf-tool cloud-saturated own-cluster own-steady
-	cluster-cpu cluster-rounds kubernetes-create kubernetes-produce`)
+	cluster-cpu cluster-rounds kubernetes-create kubernetes-produce
+	growth scrape share-heartbeats kubernetes-apply kubernetes-operator`)
 
 // TestBenchmarkNamesStay asks each release for the names that ROWS takes in make bench and in
 // make bench-compare.
