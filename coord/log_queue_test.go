@@ -135,6 +135,7 @@ func TestProducerIsCheckedAfterTheQueuedBatches(t *testing.T) {
 		last := marker(8, coord.ErrStalled, 0)
 		close(s.log.thaw)
 		testutil.Must(t, <-last)
+		synctest.Wait() // for the check that was given up, which the queue runs after that append
 		testutil.Must(t, <-marker(6, coord.ErrProducerFenced, 0))
 	})
 }
