@@ -106,9 +106,9 @@ func (s *Store) setAside(suffix string, partitions ...*Partition) (asides []stri
 			errs[i] = err
 		}
 	}
-	for i, err := range errs {
-		if err != nil {
-			asides[i], errs[i] = "", partitions[i].Wrap(fmt.Errorf("%w: %w", ErrStorage, err))
+	for i, p := range partitions {
+		if errs[i] != nil {
+			asides[i], errs[i] = "", p.Wrap(fmt.Errorf("%w: %w", ErrStorage, errs[i]))
 		}
 	}
 	return asides, errs

@@ -61,7 +61,7 @@ func codecs(r *run, n int) {
 		{"the same, to a topic with `compression.type=lz4`", "lz4", kgo.NoCompression()},
 		{"the same, to a topic with `compression.type=zstd`", "zstd", kgo.NoCompression()},
 	} {
-		topic := r.newTopic(4, "compression.type", c.stored)
+		topic := r.newTopic(4, "compression.type="+c.stored)
 		r.step(c.name, func() { r.produce(topic, n, order, kgo.ProducerBatchCompression(c.sent)) })
 		r.deleteTopics(topic)
 	}
@@ -76,7 +76,7 @@ func tinyRecords(r *run, n int) {
 }
 
 func largeRecords(r *run, n int) {
-	topic := r.newTopic(4, "max.message.bytes", "10000000")
+	topic := r.newTopic(4, "max.message.bytes=10000000")
 	value := bytes.Repeat([]byte("0123456789"), 500_000)
 	r.step("produce 80 records of 5 MB", func() {
 		r.produce(topic, n, func(int) *kgo.Record { return kgo.SliceRecord(value) },
@@ -126,7 +126,7 @@ func transactions(r *run, n int) {
 
 func compaction(r *run, n int) {
 	segmentBytes := max(8*n, 1<<20)
-	topic := r.newTopic(1, "segment.bytes", fmt.Sprint(segmentBytes), "min.cleanable.dirty.ratio", "0.01")
+	topic := r.newTopic(1, fmt.Sprint("segment.bytes=", segmentBytes), "min.cleanable.dirty.ratio=0.01")
 	r.produce(topic, n, func(i int) *kgo.Record {
 		return kgo.KeySliceRecord(fmt.Append(nil, "key-", i%(n/10)), order(i).Value)
 	})

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -157,12 +158,13 @@ func newNames(n int) []string {
 
 func newName() string { return newNames(1)[0] }
 
-// newTopic takes its configuration as pairs of a key and a value.
-func (r *run) newTopic(partitions int, pairs ...string) string {
+// newTopic takes settings of the form KEY=VALUE.
+func (r *run) newTopic(partitions int, settings ...string) string {
 	name := newName()
 	config := map[string]*string{}
-	for i := 0; i < len(pairs); i += 2 {
-		config[pairs[i]] = &pairs[i+1]
+	for _, setting := range settings {
+		key, value, _ := strings.Cut(setting, "=")
+		config[key] = &value
 	}
 	must(r.admin.CreateTopic(r.ctx, int32(partitions), 1, config, name))
 	r.awaitServed(name)

@@ -46,7 +46,7 @@ func (x *Index) moveTo(state *State) {
 	}
 	before := x.state
 	x.state = state
-	for id := range ChangedTopics(before, state) {
+	for _, id := range slices.Collect(ChangedTopics(before, state)) {
 		if old := before.Topics[id]; old != nil {
 			x.forget(old)
 		}
