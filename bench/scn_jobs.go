@@ -15,16 +15,22 @@ import (
 
 // oneJob resolves a name such as jobs/topics.
 func oneJob(name string) ([]scenario, error) {
-	var names []string
 	for _, job := range jobs.All {
 		if job.Name == name {
 			s := jobsScenario(job)
 			s.name += "/" + name
 			return []scenario{s}, nil
 		}
+	}
+	return nil, fmt.Errorf("--rows %s/%s: the jobs are %s", goals.Jobs, name, namesOf(jobs.All))
+}
+
+func namesOf(all []jobs.Job) string {
+	var names []string
+	for _, job := range all {
 		names = append(names, job.Name)
 	}
-	return nil, fmt.Errorf("--rows %s/%s: the jobs are %s", goals.Jobs, name, strings.Join(names, ", "))
+	return strings.Join(names, ", ")
 }
 
 func jobsScenario(chosen ...jobs.Job) scenario {
@@ -38,7 +44,7 @@ func jobsScenario(chosen ...jobs.Job) scenario {
 		}
 		return figures, nil
 	}
-	const about = "everyday jobs on kaas and Kafka, neither with syncs; jobs/NAME runs one"
+	about := "everyday jobs beside Kafka, without syncs; jobs/NAME runs one: " + namesOf(chosen)
 	return scenario{goals.Jobs, about, 80 * len(chosen), 0, besideKafka(run, jobs.Settings...)}
 }
 
