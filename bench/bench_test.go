@@ -178,7 +178,7 @@ func TestInterruptedScenario(t *testing.T) {
 	}
 	dir := t.TempDir()
 	var out bytes.Buffer
-	if err := runAll(ctx, trialOptions(dir, "start-up"), &out); !errors.Is(err, errInterrupted) {
+	if err := runAll(ctx, trialOptions(dir, "jobs"), &out); !errors.Is(err, errInterrupted) {
 		t.Errorf("%v\n%s", err, &out)
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) > 0 {

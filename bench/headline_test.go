@@ -126,8 +126,8 @@ func TestTimeBounded(t *testing.T) {
 
 func TestFailedScenarioIsAnError(t *testing.T) {
 	t.Parallel()
-	o := trialOptions(t.TempDir(), "start-up")
-	if err := runAll(t.Context(), o, io.Discard); err == nil || !strings.Contains(err.Error(), "failed: start-up") {
+	o := trialOptions(t.TempDir(), "jobs")
+	if err := runAll(t.Context(), o, io.Discard); err == nil || !strings.Contains(err.Error(), "failed: jobs") {
 		t.Error(err)
 	}
 	o.Headline.Rival = "localhost:9092"
