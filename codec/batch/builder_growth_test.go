@@ -1,8 +1,13 @@
 package batch
 
-import "testing"
+import (
+	"testing"
+
+	"kaas/internal/testkit/testutil"
+)
 
 func TestBuilderDoublesItsBuffer(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	value := make([]byte, 100)
 	n := testing.AllocsPerRun(3, func() {
 		var b Builder
