@@ -13,12 +13,16 @@ import (
 	"kaas/bench/driver"
 )
 
+// commit takes several requests for many partitions, because one must fit into a batch of 1 MB.
 func (r *run) commit(group, topic string, partitions int) {
-	offsets := kadm.Offsets{}
-	for p := range int32(partitions) {
-		offsets.AddOffset(topic, p, 0, -1)
+	const most = 1000
+	for first := 0; first < partitions; first += most {
+		offsets := kadm.Offsets{}
+		for p := first; p < min(first+most, partitions); p++ {
+			offsets.AddOffset(topic, int32(p), 0, -1)
+		}
+		check(r.admin.CommitAllOffsets(r.ctx, group, offsets))
 	}
-	check(r.admin.CommitAllOffsets(r.ctx, group, offsets))
 }
 
 func groups(r *run, n int) {
