@@ -14,7 +14,7 @@ import (
 
 func TestPageGroupMeasuresExactlyTheRowsOfThePages(t *testing.T) {
 	t.Parallel()
-	needed := map[string]bool{}
+	needed := map[string]bool{goals.Jobs: true}
 	for _, table := range goals.PageTables {
 		for _, row := range table.Rows {
 			name := row.Command()

@@ -23,11 +23,11 @@ func publish(documents []string, plotPath string, lines []Line) error {
 		if filepath.Ext(plotPath) != ".svg" {
 			return fmt.Errorf("--plot %s: the name must end with .svg", plotPath)
 		}
-		plots, err := plotsOf(plotPath, lines)
+		plot, err := defaultsPlot(lines)
 		if err != nil {
 			return fmt.Errorf("--plot %s: %w", plotPath, err)
 		}
-		maps.Copy(files, plots)
+		files[plotPath] = plot
 	}
 	for path, text := range files {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
@@ -37,25 +37,12 @@ func publish(documents []string, plotPath string, lines []Line) error {
 	return nil
 }
 
-// plotsOf returns the plots by path: that of the default settings, and the README's.
-func plotsOf(defaultsPath string, lines []Line) (map[string]string, error) {
-	defaults, err := defaultsPlot(lines)
-	if err != nil {
-		return nil, err
-	}
-	readme, err := readmePlot(lines)
-	if err != nil {
-		return nil, err
-	}
-	readmePath := filepath.Join(filepath.Dir(defaultsPath), readmePlotName)
-	return map[string]string{defaultsPath: defaults, readmePath: readme}, nil
-}
-
 // blocks returns the generated parts of documents by name.
 func blocks() map[string]func([]Line) (string, error) {
 	all := map[string]func([]Line) (string, error){
 		"verdicts":    verdictsBlock,
 		"summary":     readmeBlock,
+		Jobs:          jobsBlock,
 		"origin":      originBlock,
 		"cpu-example": cpuExampleBlock,
 		"capacity":    capacityBlock,

@@ -13,6 +13,11 @@ func rowsOfPages() (rows []PageRow) {
 	return rows
 }
 
+func linesOfPages(lines []Line) []Line {
+	jobs := slices.DeleteFunc(slices.Clone(lines), func(l Line) bool { return !l.isJob() })
+	return append(linesOf(rowsOfPages(), lines), jobs...)
+}
+
 // distinct returns the values of key that are not empty, each once, in the order of the lines.
 func distinct(lines []Line, key func(Line) string) (values []string) {
 	for _, l := range lines {
@@ -47,7 +52,7 @@ func originsList(lines []Line) (list string) {
 // originBlock names the commit and the machine of all figures, and what else the runs say about them.
 func originBlock(lines []Line) (string, error) {
 	rows := rowsOfPages()
-	lines = linesOf(rows, lines)
+	lines = linesOfPages(lines)
 	if len(lines) == 0 {
 		return "", noResults("origin")
 	}
@@ -87,7 +92,7 @@ func simulatedDiskOf(l Line) string {
 
 // originWarnings tell the person who generates the pages what is left to measure.
 func originWarnings(lines []Line) (text string) {
-	lines = linesOf(rowsOfPages(), lines)
+	lines = linesOfPages(lines)
 	if len(distinct(lines, Line.origin)) > 1 {
 		text = "warning: the figures come from several commits or machines; " +
 			"make bench ROWS=page measures all of them at one\n" + originsList(lines)

@@ -15,6 +15,7 @@ var PageParts = [][]string{
 		"first-use", "cluster-moves", "cluster-failover", "cluster-idle",
 		"mirror-catch-up", "mirror-cpu", "mirror-lag", "bucket-cuts", "bucket-read", "bucket-restore",
 	},
+	{Jobs},
 	{"readme-own/steady", "readme-own/batches"},
 	{"readme-own/wide", "own-producers", "share-perf"},
 	{"readme-cloud/steady", "readme-cloud/batches"},

@@ -10,21 +10,22 @@ var PageTables = []PageTable{
 	stagesTable, linkTable, standbyTable,
 }
 
-// The two ways in which Kafka runs under the sustained loads.
+// The comparisons under the sustained loads. In the first two, both sides give the same guarantee.
 var (
-	syncedKafka  = Rival{SyncedKafkaSide, "Kafka, synced", "better, same guarantee"}
-	shippedKafka = Rival{"kafka", "Kafka, as shipped", "better, as shipped"}
+	syncedKafka   = Rival{SyncedKafkaSide, "Kafka, synced", "better, both sync", false}
+	unsyncedKafka = Rival{"kafka", "Kafka, as shipped", "better, neither syncs", true}
+	shippedKafka  = Rival{"kafka", "Kafka, as shipped", "better, only kaas syncs", false}
 )
 
-var onlyKafka = []Rival{{"kafka", "Kafka", "better"}}
+var onlyKafka = []Rival{{"kafka", "Kafka", "better", false}}
 
-// The README concludes from these two tables, which have the same rows.
+// The README concludes from the first of these tables.
 var (
-	cloudDiskTable = sustainedTable("cloud-disk", "readme-cloud")
-	localDiskTable = sustainedTable("local-disk", "readme-own")
+	cloudDiskTable = sustainedTable("cloud-disk", ReadmeCloud, syncedKafka, unsyncedKafka)
+	localDiskTable = sustainedTable("local-disk", ReadmeOwn, syncedKafka, shippedKafka)
 )
 
-func sustainedTable(name, scenario string) PageTable {
+func sustainedTable(name, scenario string, rivals ...Rival) PageTable {
 	const (
 		steady  = "5,000 records/s, 12 partitions"
 		wide    = "20,000 records/s, 1,000 partitions"
@@ -32,24 +33,24 @@ func sustainedTable(name, scenario string) PageTable {
 	)
 	rows := []PageRow{
 		{Load: steady, Label: "median latency", Figure: "steady: ack p50",
-			Claim: "lower median latency", Short: "5,000 records/s: median, ms"},
+			Claim: "lower median latency", Cost: "%.1f times the median latency"},
 		{Load: steady, Label: "p99 latency", Figure: "steady: ack p99",
-			Claim: "lower p99 latency", Short: "5,000 records/s: p99, ms"},
+			Claim: "lower p99 latency", Cost: "%.1f times the p99 latency"},
 		{Load: steady, Label: "CPU use", Figure: "steady: share of a core",
-			Claim: "lower CPU use", Short: "5,000 records/s: CPU, %"},
+			Claim: "lower CPU use", Cost: "%.1f times the CPU"},
 		{Load: steady, Label: writtenLabel, Figure: "steady: " + DeviceBytes, Unit: bytesUnit,
-			Claim: "less disk traffic"},
+			Claim: "less disk traffic", Cost: "%.1f times the disk traffic"},
 		{Load: wide, Label: "median latency", Figure: "wide: ack p50",
-			Claim: "lower latency with 1,000 partitions", Short: "1,000 partitions: median, ms"},
+			Claim: "lower latency with 1,000 partitions", Cost: "%.1f times the latency with 1,000 partitions"},
 		{Load: wide, Label: "p99 latency", Figure: "wide: ack p99"},
 		{Load: wide, Label: "CPU use", Figure: "wide: share of a core"},
 		{Load: batches, Label: "throughput", Figure: "batches: throughput",
-			Claim: "more throughput", Short: "64 KB batches: MB/s"},
+			Claim: "more throughput", Cost: "%.1f times the time for large batches"},
 	}
 	for i := range rows {
 		rows[i].Scenario = scenario
 	}
-	return PageTable{Name: name, Rivals: []Rival{syncedKafka, shippedKafka}, Rows: rows}
+	return PageTable{Name: name, Rivals: rivals, Rows: rows}
 }
 
 const (
@@ -94,11 +95,12 @@ var oneBrokerTable = PageTable{Name: "volumes", Rows: []PageRow{
 	{Label: "CPU use under that load", Scenario: "own-producers", Figure: "share of a core"},
 	{Label: "time to recover from a power failure under 20,000 records/s, 1,000 partitions, cloud disk",
 		Scenario: "cloud-recovery", Figure: "time to recover"},
+	{Label: "time to restart after `kill -9` under that load", Scenario: "cloud-recovery", Figure: RestartTime},
 	{Label: "peak throughput of the local disk, without a broker",
 		Scenario: "disk", Figure: Throughput, Side: "bare-fdatasync"},
 }}
 
-var linkTable = PageTable{Name: "link", Rivals: []Rival{{TunedKafkaSide, "Kafka, tuned", "better"}}, Rows: []PageRow{
+var linkTable = PageTable{Name: "link", Rivals: []Rival{{TunedKafkaSide, "Kafka, tuned", "better", false}}, Rows: []PageRow{
 	acrossLink("one franz-go consumer, 2 ms", "link-consumers, franz-go, 2 ms"),
 	acrossLink("one librdkafka consumer, 10 ms", "link-consumers, librdkafka, 10 ms"),
 	acrossLink("one franz-go consumer, 30 ms", "link-consumers, franz-go, 30 ms"),

@@ -16,6 +16,9 @@ type measuredRow struct {
 }
 
 func (r measuredRow) against(rival Rival) comparison {
+	if rival.Unsynced {
+		return comparison{r.rivals[UnsyncedSide], r.rivals[rival.Side]}
+	}
 	return comparison{r.value, r.rivals[rival.Side]}
 }
 
@@ -44,7 +47,7 @@ func measuredRows(table PageTable, lines []Line) (rows []measuredRow, err error)
 		if r.value, err = figureOfRow(row, cmp.Or(row.Side, "kaas"), lines); err != nil {
 			return nil, err
 		}
-		for _, rival := range table.Rivals {
+		for _, rival := range table.otherColumns() {
 			if r.rivals[rival.Side], err = figureOfRow(row, rival.Side, lines); err != nil {
 				return nil, err
 			}
@@ -120,7 +123,7 @@ func valueColumns(table PageTable, cell func(measuredRow, Figure) string) []colu
 		first = "value"
 	}
 	columns := []column{{first, true, func(r measuredRow) string { return cell(r, r.value) }}}
-	for _, rival := range table.Rivals {
+	for _, rival := range table.otherColumns() {
 		columns = append(columns, column{rival.Heading, true, func(r measuredRow) string {
 			return cell(r, r.rivals[rival.Side])
 		}})

@@ -15,13 +15,13 @@ func runs(unit string, low, median, high float64) Figure {
 	return Figure{Unit: unit, Low: low, Median: median, High: high, Values: []float64{low, median, high}}
 }
 
-// samplePages has every figure of the pages. That of kaas is 2, of Kafka with syncs 8, and of each
-// other side 1. Throughputs are in MB/s, and all else in ms.
+// samplePages has every figure of the pages. That of kaas is 2, without syncs 0.5, of Kafka with
+// syncs 8, and of each other side 1. Throughputs are in MB/s, and all else in ms.
 func samplePages() (lines []Line) {
 	for _, table := range PageTables {
 		for _, row := range table.Rows {
 			sides := []string{cmp.Or(row.Side, "kaas")}
-			for _, rival := range table.Rivals {
+			for _, rival := range table.otherColumns() {
 				sides = append(sides, rival.Side)
 			}
 			if row.Floor != "" {
@@ -32,7 +32,7 @@ func samplePages() (lines []Line) {
 				unit = "MB/s"
 			}
 			for _, side := range sides {
-				value := cmp.Or(map[string]float64{"kaas": 2, SyncedKafkaSide: 8}[side], 1)
+				value := cmp.Or(map[string]float64{"kaas": 2, SyncedKafkaSide: 8, UnsyncedSide: 0.5}[side], 1)
 				f := runs(unit, value*0.9, value, value*1.1)
 				f.Scenario, f.Side, f.Name = row.Scenario, side, row.Figure
 				lines = append(lines, Line{Header{
@@ -41,6 +41,23 @@ func samplePages() (lines []Line) {
 				}, f})
 			}
 		}
+	}
+	return append(lines, sampleJob("a step", 1, 2, 1, 1)...)
+}
+
+func sampleJob(step string, cpu, kafkasCPU, time, kafkasTime float64) (lines []Line) {
+	add := func(side, suffix string, value float64) {
+		f := runs("s", value*0.9, value, value*1.1)
+		f.Scenario, f.Side, f.Name = Jobs+", sample", side, step+suffix
+		header := Header{Time: "2027-01-01T00:00:00Z", Commit: "c0ffee", Host: Host{CPU: "a CPU", Cores: 2}}
+		lines = append(lines, Line{header, f})
+	}
+	add("kaas", JobCPU, cpu)
+	add("kaas", JobTime, time)
+	add("kaas", JobCPU+ToATenth, 9)
+	if kafkasCPU > 0 {
+		add("kafka", JobCPU, kafkasCPU)
+		add("kafka", JobTime, kafkasTime)
 	}
 	return lines
 }

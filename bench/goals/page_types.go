@@ -19,6 +19,19 @@ type Rival struct {
 	Heading string
 	// Verdict is the heading of the column that names the better side.
 	Verdict string
+	// Unsynced compares it with kaas without syncs, which gets a column too.
+	Unsynced bool
+}
+
+// otherColumns are the sides that stand beside kaas.
+func (t PageTable) otherColumns() (sides []Rival) {
+	for _, rival := range t.Rivals {
+		if rival.Unsynced {
+			sides = append(sides, Rival{Side: UnsyncedSide, Heading: "kaas, unsynced"})
+		}
+		sides = append(sides, rival)
+	}
+	return sides
 }
 
 // PageRow is one figure of the results, with the words that a reader sees.
@@ -38,8 +51,8 @@ type PageRow struct {
 
 	// Claim is what the better broker has, in the README's conclusion.
 	Claim string
-	// Short is the label in the README's plot. A row without one is not drawn there.
-	Short string
+	// Cost is the format for the factor by which syncs make kaas worse, in that conclusion.
+	Cost string
 }
 
 // Command is the name with which --rows runs the row's scenario. A scenario with several loads adds

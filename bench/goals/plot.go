@@ -73,8 +73,6 @@ func (p *plot) bar(r bar, y float64) {
 	p.text(28, y, "", r.label)
 	fmt.Fprintf(p, "<rect x=\"%.1f\" y=\"%.0f\" width=\"%.1f\" height=\"14\" class=\"%s\"/>\n", from, y-12, max(to-from, 1), class)
 	switch {
-	case r.overload() != "":
-		p.text(to+5, y, "", r.overload())
 	case r.outcome() == undecided:
 		p.text(to+5, y, "dim", withinSpread)
 	case factor < 1:

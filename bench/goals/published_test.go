@@ -59,14 +59,9 @@ func TestDocumentsShowThePublishedRuns(t *testing.T) {
 			t.Errorf("%s differs from the published runs; see bench/results/README.md", name)
 		}
 	}
-	plots, err := plotsOf(filepath.Join(repository, "docs/images/headline.svg"), lines)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for path, want := range plots {
-		if readText(t, path) != want {
-			t.Errorf("%s differs from the published runs; see bench/results/README.md", path)
-		}
+	const plot = "docs/images/headline.svg"
+	if want, err := defaultsPlot(lines); err != nil || readText(t, filepath.Join(repository, plot)) != want {
+		t.Errorf("%s differs from the published runs (%v); see bench/results/README.md", plot, err)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,20 +13,17 @@ import (
 func TestReadmeShowsItsLosses(t *testing.T) {
 	t.Parallel()
 	lines := samplePages()
-	for _, scenario := range []string{ReadmeCloud, ReadmeOwn} {
-		lineOf(lines, scenario, SyncedKafkaSide, OfLoad(WideLoad, AckP50)).Note = Overloaded
-	}
+	lineOf(lines, ReadmeCloud, SyncedKafkaSide, OfLoad(WideLoad, AckP50)).Note = Overloaded
 	text, err := readmeBlock(lines)
 	wantAll(t, text, err,
-		"| p99 latency | 2.00 ms | 8.00 ms | 1.00 ms |\n",
-		"| median latency | 2.00 ms | overloaded | 1.00 ms |\n",
-		"kaas is ahead.**\nkaas has lower median latency, lower p99 latency,",
-		"1,000 partitions.\nKafka has more throughput.\nWithout",
-		"**Against Kafka as shipped, Kafka is ahead.**\nkaas has more throughput.\nKafka has lower median latency,")
-	svg, err := readmePlot(lines)
-	if err != nil || strings.Count(svg, `class="worse"`) != 10 || strings.Count(svg, "Kafka is overloaded") != 2 {
-		t.Errorf("%v\n%s", err, svg)
-	}
+		"| kaas | Kafka, synced | kaas, unsynced | Kafka, as shipped |\n",
+		"| p99 latency | 2.00 ms | 8.00 ms | 0.500 ms | 1.00 ms |\n",
+		"| median latency | 2.00 ms | overloaded | 0.500 ms | 1.00 ms |\n",
+		"When both sync, kaas is ahead.** kaas has lower median latency, lower p99 latency,",
+		"When neither syncs, kaas is ahead.**",
+		"1,000 partitions. Kafka has more throughput.\n",
+		"**Durability costs** kaas 4.0 times the median latency, 4.0 times the p99 latency,",
+		"defaults, Kafka has lower median latency,", "and kaas has more throughput.\n")
 }
 
 func TestConclusionFollowsTheResults(t *testing.T) {
@@ -37,40 +35,54 @@ func TestConclusionFollowsTheResults(t *testing.T) {
 		}
 	}
 	text, err := readmeBlock(lines)
-	wantAll(t, text, err, "guarantee, neither is clearly ahead.**\n"+
-		"kaas is clearly better in none of these figures.\nKafka is clearly better in none")
+	wantAll(t, text, err,
+		"both sync, neither is clearly ahead.** kaas has no clear advantage. Kafka has no clear advantage.\n")
 
 	cpu := lineOf(lines, ReadmeCloud, SyncedKafkaSide, OfLoad(SteadyLoad, CPUShare))
 	cpu.Median, cpu.High = 1, 1
-	lineOf(lines, ReadmeOwn, SyncedKafkaSide, OfLoad(SteadyLoad, AckP99)).Low = 7
+	lineOf(lines, ReadmeCloud, SyncedKafkaSide, OfLoad(SteadyLoad, AckP99)).Low = 7
 	text, err = readmeBlock(lines)
-	wantAll(t, text, err, "guarantee, neither is clearly ahead.**\n"+
-		"kaas has lower p99 latency on a local disk.\nKafka has lower CPU use on a cloud disk.\n")
+	wantAll(t, text, err,
+		"both sync, neither is clearly ahead.** kaas has lower p99 latency. Kafka has lower CPU use.\n")
+}
 
-	for _, scenario := range []string{ReadmeCloud, ReadmeOwn} {
-		lineOf(lines, scenario, SyncedKafkaSide, OfLoad(SteadyLoad, AckP50)).Low = 7
-	}
+func TestJobsAreJudgedAndLossesNamed(t *testing.T) {
+	t.Parallel()
+	lines := slices.Concat(samplePages(), sampleJob("slow", 1, 4, 3, 1), sampleJob("costly", 2, 1, 1, 1),
+		sampleJob("close", 1, 1.5, 1, 2), sampleJob("alone", 1, 0, 1, 0))
+	text, err := jobsBlock(lines)
+	wantAll(t, text, err, "| a step | 1.00 s (0.900–1.10) | 2.00 s (1.80–2.20) |", "| 9.0× | met |\n| slow",
+		"| **Kafka is faster** |\n| costly", "| **Kafka takes less CPU** |\n| close",
+		"| **more than half the CPU** |\n| alone | 1.00 s (0.900–1.10) |  |")
 	text, err = readmeBlock(lines)
-	wantAll(t, text, err, "kaas has lower median latency, and also lower p99 latency on a local disk.\n")
+	wantAll(t, text, err, "In 1 of 4 ", "\n- slow: 3.0× Kafka's time\n- costly: 2.0× Kafka's CPU time\n")
+
+	failed := Line{Figure: Figure{Scenario: Jobs, Verdict: Failed}}
+	for _, refused := range [][]Line{append(lines, failed), sampleJob("alone", 1, 0, 1, 0)} {
+		if _, err := jobsBlock(refused); err == nil {
+			t.Error("a failed run, or one without Kafka, was published")
+		}
+	}
 }
 
 func TestReadmeRefusesTrialsAndParts(t *testing.T) {
 	t.Parallel()
 	for want, spoil := range map[string]func(*Line){
-		"30s or more":      func(l *Line) { l.Settings[LoadTimeSetting] = "29s" },
-		"failed":           func(l *Line) { l.Verdict = Failed },
-		"several machines": func(l *Line) { l.Host.CPU = "other" },
-		"has no":           func(l *Line) { l.Name = "other" },
-		"filled":           func(l *Line) { l.Name = RunLength },
+		"30s or more":     func(l *Line) { l.Settings[LoadTimeSetting] = "29s" },
+		"failed":          func(l *Line) { l.Verdict = Failed },
+		"several commits": func(l *Line) { l.Commit = "other" },
+		"or machines":     func(l *Line) { l.Host.CPU = "other" },
+		"has no":          func(l *Line) { l.Name = "other" },
+		"filled":          func(l *Line) { l.Name = RunLength },
 	} {
 		lines := samplePages()
-		spoil(lineOf(lines, ReadmeOwn, "kafka", OfLoad(BatchesLoad, Throughput)))
+		spoil(lineOf(lines, ReadmeCloud, "kafka", OfLoad(BatchesLoad, Throughput)))
 		if _, err := readmeBlock(lines); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
-	if _, err := readmeBlock(without(samplePages(), ReadmeOwn)); err == nil {
-		t.Error("one disk gave a conclusion")
+	if _, err := readmeBlock(without(samplePages(), Jobs+", sample")); err == nil {
+		t.Error("the conclusion left out the jobs")
 	}
 }
 

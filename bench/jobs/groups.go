@@ -40,7 +40,7 @@ func groups(r *run, n int) {
 		check(r.admin.FetchManyOffsets(r.ctx, names...).Error())
 	})
 	r.step("create, alter and delete 20 topics beside those groups", r.cycleTopics)
-	r.step("delete those groups", func() { check(must(r.admin.DeleteGroups(r.ctx, names...)).Error()) })
+	r.step("delete the 5,000 groups", func() { check(must(r.admin.DeleteGroups(r.ctx, names...)).Error()) })
 	r.deleteTopics(topic)
 }
 
