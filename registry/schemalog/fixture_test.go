@@ -108,6 +108,7 @@ func (n *node) lead(d *disk) *node {
 	n.disk.Store(d)
 	n.cluster.leader.Store(n)
 	n.PartitionAdded(d.log)
+	n.t.Cleanup(n.stop) // before the disk closes, as in a broker, even if the disk is the younger
 	return n
 }
 
@@ -207,6 +208,7 @@ type disk struct {
 	store  *logstore.Store
 	log    *logstore.Partition
 	sealed atomic.Bool
+	closed bool
 }
 
 // Check implements logstore.Fence.
@@ -240,13 +242,13 @@ func openDisk(t testing.TB, files vfs.FS, id meta.UUID, settings logstore.Config
 }
 
 func (d *disk) close() {
-	if d.store == nil {
+	if d.closed {
 		return
 	}
+	d.closed = true
 	if err := d.store.Close(context.Background()); err != nil && !d.sealed.Load() {
 		d.t.Error(err)
 	}
-	d.store = nil
 }
 
 func (d *disk) reopen() *disk {
