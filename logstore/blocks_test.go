@@ -85,6 +85,8 @@ func newLargeRounds(t *testing.T) *largeRounds {
 	}
 	for range 20 {
 		r.round(nil)
+		// A write-back can answer the waiters while their block is still being written.
+		r.pipeline.Committer.Wait()
 		awaitWriteBack(t, r.pipeline)
 		if r.halvesHaveGrown() && r.pipeline.Status().UsedBytes < largeRoundHalfBytes/2 {
 			return r
