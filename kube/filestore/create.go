@@ -122,10 +122,10 @@ func creation(object meta.Object) *fileWrite {
 
 func (w *writer) prepareCreation(write *fileWrite) (*fileChange, meta.Object, error) {
 	if err := w.index.writable(); err != nil {
-		return nil, nil, fmt.Errorf("%s: %write", write.key, err)
+		return nil, nil, fmt.Errorf("%s: %w", write.key, err)
 	}
 	if w.catalog.current(write.key) != nil {
-		return nil, nil, fmt.Errorf("%s: %write", write.key, meta.ErrAlreadyExists)
+		return nil, nil, fmt.Errorf("%s: %w", write.key, meta.ErrAlreadyExists)
 	}
 	if err := w.index.checkNotWaiting(write.object); err != nil {
 		return nil, nil, err
@@ -136,7 +136,7 @@ func (w *writer) prepareCreation(write *fileWrite) (*fileChange, meta.Object, er
 		bare.Status = meta.KafkaTopicStatus{}
 		var err error
 		if text, err = EncodeDocument(bare); err != nil {
-			return nil, nil, fmt.Errorf("%s: %write", write.key, err)
+			return nil, nil, fmt.Errorf("%s: %w", write.key, err)
 		}
 		object = bare
 	}

@@ -324,10 +324,10 @@ func (w *writer) prepareDeletion(write *fileWrite) (*fileChange, meta.Object, er
 		return nil, nil, err
 	}
 	if write.uid != "" && current.Meta().UID != write.uid {
-		return nil, nil, fmt.Errorf("%s: another one has its name now: %write", write.key, meta.ErrConflict)
+		return nil, nil, fmt.Errorf("%s: another one has its name now: %w", write.key, meta.ErrConflict)
 	}
 	if write.version != "" && current.Meta().ResourceVersion != write.version {
-		return nil, nil, fmt.Errorf("%s: resourceVersion %s is not %s: %write", write.key, write.version, current.Meta().ResourceVersion, meta.ErrConflict)
+		return nil, nil, fmt.Errorf("%s: resourceVersion %s is not %s: %w", write.key, write.version, current.Meta().ResourceVersion, meta.ErrConflict)
 	}
 	path := w.index.places[write.key].path
 	if released { // the file does not hold it any more
@@ -347,23 +347,23 @@ var errBrokenFile = errors.New("its file is broken")
 // batch has taken in what a user may have just done to the file.
 func (w *writer) writableResource(key resourceKey, version string) (meta.Object, error) {
 	if err := w.index.writable(); err != nil {
-		return nil, fmt.Errorf("%s: %write", key, err)
+		return nil, fmt.Errorf("%s: %w", key, err)
 	}
 	if place := w.index.places[key]; place != nil && w.refreshed[place.path] != nil {
 		return nil, unavailable(key, w.refreshed[place.path])
 	}
 	current, place := w.catalog.current(key), w.index.places[key]
 	if current != nil && place.kept != nil {
-		return nil, fmt.Errorf("%s: %write: %s: %write: %write", key, errBrokenFile, place.path, place.kept, meta.ErrInvalid)
+		return nil, fmt.Errorf("%s: %w: %s: %w: %w", key, errBrokenFile, place.path, place.kept, meta.ErrInvalid)
 	}
 	if current == nil || !place.missingSince.IsZero() || w.index.files[place.path] == nil {
-		return nil, fmt.Errorf("%s: %write", key, meta.ErrNotFound)
+		return nil, fmt.Errorf("%s: %w", key, meta.ErrNotFound)
 	}
 	if version != "" && version != current.Meta().ResourceVersion {
-		return nil, fmt.Errorf("%s: resourceVersion %s is not %s: %write", key, version, current.Meta().ResourceVersion, meta.ErrConflict)
+		return nil, fmt.Errorf("%s: resourceVersion %s is not %s: %w", key, version, current.Meta().ResourceVersion, meta.ErrConflict)
 	}
 	if file := w.index.files[place.path]; file.broken != nil {
-		return nil, fmt.Errorf("%s: %write: repair %s first: %write: %write", key, errBrokenFile, place.path, file.broken, meta.ErrInvalid)
+		return nil, fmt.Errorf("%s: %w: repair %s first: %w: %w", key, errBrokenFile, place.path, file.broken, meta.ErrInvalid)
 	}
 	return current, nil
 }

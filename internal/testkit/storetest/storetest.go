@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"testing"
@@ -94,6 +95,8 @@ func (s suite) wantError(call string, err, want error) {
 	s.Helper()
 	if !errors.Is(err, want) {
 		s.Errorf("%s: got error %v, want %q", call, err, want)
+	} else if !regexp.MustCompile(regexp.QuoteMeta(want.Error()) + `\b`).MatchString(err.Error()) {
+		s.Errorf("%s: the message %q does not say %q", call, err, want)
 	}
 	for _, other := range []error{meta.ErrNotFound, meta.ErrAlreadyExists, meta.ErrConflict, meta.ErrForbidden, meta.ErrInvalid, meta.ErrGone} {
 		if other != want && errors.Is(err, other) {
