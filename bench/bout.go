@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"kaas/bench/driver"
 	"kaas/bench/generator"
 	"kaas/bench/rig"
@@ -32,7 +34,7 @@ func enter(c contest, topic string, side *contender) error {
 	}
 	if !side.refused && !c.defaults {
 		err := side.driver.CreateTopic([][2]string{{"flush.messages", flush}})
-		if err == nil || !side.foreign || !errors.Is(err, driver.ErrInvalidConfig) {
+		if err == nil || !side.foreign || !errors.Is(err, kerr.InvalidConfig) {
 			return naming(side.name, err)
 		}
 		side.refused = true // not every broker knows it: the rows say so

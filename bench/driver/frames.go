@@ -17,18 +17,13 @@ import (
 // not flexible: every field stands at an offset that does not depend on the
 // values before it.
 const (
-	keyProduce      = 0
-	keyFetch        = 1
-	keyMetadata     = 3
-	keyAPIVersions  = 18
-	keyCreateTopics = 19
-	keyDeleteTopics = 20
+	keyProduce     = 0
+	keyFetch       = 1
+	keyAPIVersions = 18
 
-	produceVersion      = 8
-	fetchVersion        = 11
-	metadataVersion     = 4
-	createTopicsVersion = 4
-	deleteTopicsVersion = 3
+	produceVersion  = 8
+	fetchVersion    = 11
+	metadataVersion = 4
 
 	clientID = "kaas-bench"
 
@@ -171,31 +166,6 @@ func FetchFrame(topic string, partitions []int32, maxPartitionBytes, maxBytes in
 	}
 	b.int32(0).string("") // nothing forgotten, no rack
 	return b.done(), offsetAt
-}
-
-func CreateTopicFrame(topic string, partitions int32, configs [][2]string) []byte {
-	f := newFrame(keyCreateTopics, createTopicsVersion)
-	f.int32(1).string(topic).int32(partitions).int16(1).int32(0).int32(int32(len(configs)))
-	for _, c := range configs {
-		f.string(c[0]).string(c[1])
-	}
-	f.int32(30_000).int8(0)
-	return f.done()
-}
-
-func deleteTopicFrame(topic string) []byte {
-	return newFrame(keyDeleteTopics, deleteTopicsVersion).int32(1).string(topic).int32(30_000).done()
-}
-
-func MetadataFrame(topic string, create bool) []byte {
-	f := newFrame(keyMetadata, metadataVersion)
-	f.int32(1).string(topic)
-	if create {
-		f.int8(1)
-	} else {
-		f.int8(0)
-	}
-	return f.done()
 }
 
 // setFetchWait changes how long the broker may hold a FetchFrame.

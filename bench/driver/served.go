@@ -2,6 +2,7 @@ package driver
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,31 +11,36 @@ import (
 // AwaitLeaders waits until Metadata shows a leader for each of the topics, which have one
 // partition. Until the last of them is there it asks for that one only, which costs the broker little.
 func AwaitLeaders(c *Caller, topics []string) error {
-	deadline := time.Now().Add(4 * Patience)
-	for _, names := range [][]string{topics[len(topics)-1:], topics} {
-		request := kmsg.NewPtrMetadataRequest()
-		request.SetVersion(metadataVersion)
-		for i := range names {
-			request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &names[i]})
+	const pause = 10 * time.Millisecond
+	if err := c.awaitLed(topics[len(topics)-1:], 1, false, pause); err != nil {
+		return err
+	}
+	return c.awaitLed(topics, 1, false, pause)
+}
+
+// awaitLed repeats a Metadata request until each topic has so many partitions, all with a leader.
+func (c *Caller) awaitLed(topics []string, partitions int, autoCreate bool, pause time.Duration) error {
+	request := &kmsg.MetadataRequest{Version: metadataVersion, AllowAutoTopicCreation: autoCreate}
+	for i := range topics {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &topics[i]})
+	}
+	leaderless := func(p kmsg.MetadataResponseTopicPartition) bool { return p.ErrorCode != 0 || p.Leader < 0 }
+	for deadline := time.Now().Add(4 * Patience); ; time.Sleep(pause) {
+		answer, err := c.Ask(request, 0)
+		if err != nil {
+			return err
 		}
-		for ; ; time.Sleep(10 * time.Millisecond) {
-			answer, err := c.Ask(request, 0)
-			if err != nil {
-				return err
+		missing := len(topics)
+		for _, t := range answer.(*kmsg.MetadataResponse).Topics {
+			if t.ErrorCode == 0 && len(t.Partitions) == partitions && !slices.ContainsFunc(t.Partitions, leaderless) {
+				missing--
 			}
-			led := 0
-			for _, topic := range answer.(*kmsg.MetadataResponse).Topics {
-				if topic.ErrorCode == 0 && len(topic.Partitions) == 1 && topic.Partitions[0].ErrorCode == 0 && topic.Partitions[0].Leader >= 0 {
-					led++
-				}
-			}
-			if led == len(names) {
-				break
-			}
-			if time.Now().After(deadline) {
-				return fmt.Errorf("%d of the topics up to %s have no leader after %v", len(names)-led, names[len(names)-1], 4*Patience)
-			}
+		}
+		if missing == 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%d of the topics up to %s have no leader after %v", missing, topics[len(topics)-1], 4*Patience)
 		}
 	}
-	return nil
 }
