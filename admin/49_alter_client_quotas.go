@@ -22,7 +22,8 @@ import (
 // The changes of an entry are merged onto what is in force for its user and become an
 // override of spec.quotas, which stands in the KafkaUser as an annotation
 // (meta.QuotaOverrideAnnotation): one patch for each user, and the answer comes when it
-// is in force. An override that loses its last key ends, and spec.quotas counts again.
+// is in force. An override ends when it loses its last key or says the same as spec.quotas,
+// and spec.quotas counts again.
 // For a user without a KafkaUser, admin.compatibility=kafka creates one; otherwise the quotas last
 // until the broker stops. Every other entity has a KafkaQuota, which is deleted with its last key.
 //
@@ -174,6 +175,9 @@ func (a *Admin) changeQuotas(resource *meta.KafkaUser, changes map[string]*float
 		delete(resource.Metadata.Annotations, meta.QuotaOverrideAnnotation)
 		resource.Spec.Quotas = nil
 		return true
+	case isSpecQuotas(resource, next):
+		delete(resource.Metadata.Annotations, meta.QuotaOverrideAnnotation)
+		return true
 	case resource.Metadata.Annotations == nil:
 		resource.Metadata.Annotations = map[string]string{}
 	}
@@ -181,17 +185,27 @@ func (a *Admin) changeQuotas(resource *meta.KafkaUser, changes map[string]*float
 	return true
 }
 
+// isSpecQuotas reports whether an override with these quotas would do nothing but hide later edits
+// of spec.quotas.
+func isSpecQuotas(resource *meta.KafkaUser, quotas map[string]float64) bool {
+	spec, _, _ := auth.ParseQuotas(resource) // nil if it is invalid
+	return maps.Equal(spec, quotas)
+}
+
 // quotaPatch is a JSON merge patch that merges changes onto the quotas which a resource
 // puts into force.
 func (a *Admin) quotaPatch(resource *meta.KafkaUser, changes map[string]*float64) ([]byte, error) {
-	var annotation any // null: the override ends
-	if next := quota.Merge(a.quotasOf(resource), changes); len(next) > 0 {
-		annotation = auth.FormatQuotaOverride(next)
+	metadata := map[string]any{"resourceVersion": resource.Metadata.ResourceVersion}
+	_, overridden := resource.Metadata.Annotations[meta.QuotaOverrideAnnotation]
+	switch next := quota.Merge(a.quotasOf(resource), changes); {
+	case len(next) > 0 && !isSpecQuotas(resource, next):
+		metadata["annotations"] = map[string]any{meta.QuotaOverrideAnnotation: auth.FormatQuotaOverride(next)}
+	case overridden && len(resource.Metadata.Annotations) == 1:
+		metadata["annotations"] = nil // leaves no empty mapping in the manifest
+	case overridden:
+		metadata["annotations"] = map[string]any{meta.QuotaOverrideAnnotation: nil}
 	}
-	return json.Marshal(map[string]any{"metadata": map[string]any{
-		"resourceVersion": resource.Metadata.ResourceVersion,
-		"annotations":     map[string]any{meta.QuotaOverrideAnnotation: annotation},
-	}})
+	return json.Marshal(map[string]any{"metadata": metadata})
 }
 
 // alterQuotasInMemory: there is no resource to keep the quotas of a user in.

@@ -346,3 +346,24 @@ func TestClientQuotasRefuse(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestQuotaThatIsSetAndRemovedLeavesNoOverride(t *testing.T) {
+	t.Parallel()
+	for _, overrides := range [][]string{nil, {"admin.compatibility=kafka"}} {
+		h := newHarness(t, harnessOptions{quotas: true, overrides: overrides})
+		h.mustCreateUser("alice", "")
+		h.patchUser("alice", `{"spec":{"quotas":{"producerByteRate":1000}}}`)
+		for _, rate := range []float64{5, math.NaN()} {
+			if got := h.alterQuotas(1, false, quotaChange("alice", map[string]float64{"consumer_byte_rate": rate})); !equalCodes(got, 0) {
+				t.Fatal(got)
+			}
+		}
+		if annotation, there, _ := h.override("alice"); there {
+			t.Errorf("%v: the override %q is left", overrides, annotation)
+		}
+		h.patchUser("alice", `{"spec":{"quotas":{"producerByteRate":2000}}}`)
+		if _, got := h.describeQuotas(1, "user=alice"); got != "alice producer_byte_rate=2000" {
+			t.Errorf("%v: after an edit of the spec, %q is in force", overrides, got)
+		}
+	}
+}
