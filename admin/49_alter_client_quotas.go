@@ -73,7 +73,7 @@ func (a *Admin) alterClientQuotas(r *codec.Request, request *kmsg.AlterClientQuo
 		}
 	}
 	var changed []*meta.KafkaUser
-	writer := &quotaWriter{Admin: a, request: r, written: map[quota.Entity]map[string]float64{}}
+	var edits []*quotaEdit
 	for i, entity := range entities {
 		var changes map[string]*float64
 		if problems[i] == nil {
@@ -94,11 +94,16 @@ func (a *Admin) alterClientQuotas(r *codec.Request, request *kmsg.AlterClientQuo
 				changed = append(changed, stored)
 			}
 		default:
-			problems[i] = writer.alter(entity, changes)
+			edits = append(edits, &quotaEdit{entry: i, entity: entity, changes: changes})
 		}
 	}
+	writer := &quotaWriter{Admin: a, request: r}
+	writer.alterAll(edits)
+	for _, edit := range edits {
+		problems[edit.entry] = a.asFailure(edit.err)
+	}
 	a.awaitUsers(r, changed)
-	writer.awaitWritten(r)
+	writer.awaitWritten(edits)
 	respondAlterQuotas(r, request, 0, func(entry int) *failure { return problems[entry] })
 }
 

@@ -24,10 +24,28 @@ func withMemory[T meta.Object](
 }
 
 func (a *Admin) createConfig(ctx context.Context, resource *meta.KafkaConfig) (*meta.KafkaConfig, error) {
-	demand := capacity.Of(resource)
-	return withMemory[*meta.KafkaConfig](a, demand, capacity.Ordinary, func() (meta.Object, error) {
-		return a.Resources.Create(ctx, resource)
-	})
+	result := a.createConfigs(ctx, []*meta.KafkaConfig{resource})[0]
+	return asResource[*meta.KafkaConfig](result.Object, result.Err)
+}
+
+// createConfigs writes those resources for which there is memory, as one batch.
+func (a *Admin) createConfigs(ctx context.Context, resources []*meta.KafkaConfig) []meta.WriteResult {
+	results := make([]meta.WriteResult, len(resources))
+	var objects []meta.Object
+	var positions []int
+	for i, resource := range resources {
+		claim, err := a.Capacity.Claim(capacity.Of(resource), capacity.Ordinary)
+		if err != nil {
+			results[i].Err = err
+			continue
+		}
+		defer func() { claim.End(results[i].Object != nil && results[i].Err == nil) }()
+		objects, positions = append(objects, resource), append(positions, i)
+	}
+	for i, result := range a.Resources.CreateAll(ctx, objects) {
+		results[positions[i]] = result
+	}
+	return results
 }
 
 // growUser is changeUser for a change that may need memory.

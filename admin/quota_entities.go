@@ -5,6 +5,8 @@ import (
 	"errors"
 	"maps"
 	"math"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -69,21 +71,36 @@ type quotaWriter struct {
 	request *codec.Request
 	byName  map[string][]meta.Object // nil: not listed
 	count   int
-	written map[quota.Entity]map[string]float64
 }
 
-func (w *quotaWriter) alter(entity quota.Entity, changes map[string]*float64) *failure {
+// quotaEdit is the entry of a request for one KafkaQuota.
+type quotaEdit struct {
+	entry   int // its position in the request
+	entity  quota.Entity
+	changes map[string]*float64
+
+	// The rest is set by each attempt.
+	resource *meta.KafkaConfig // nil: there is none yet
+	want     map[string]float64
+	err      error
+}
+
+// alterAll carries out edits of different entities, and sets their errors.
+func (w *quotaWriter) alterAll(edits []*quotaEdit) {
 	ctx, cancel := w.storeContext(w.request, noTimeout)
 	defer cancel()
-	for attempts := 1; ; attempts++ {
-		var err error
-		w.callStore(func() { err = w.alterOnce(ctx, entity, changes) })
-		changedMeanwhile := errors.Is(err, meta.ErrConflict) || errors.Is(err, meta.ErrAlreadyExists) || errors.Is(err, meta.ErrNotFound)
-		if !changedMeanwhile || !w.retryConflict(ctx, attempts) {
-			return w.asFailure(err)
+	for attempts := 1; len(edits) > 0; attempts++ {
+		w.callStore(func() { w.attempt(ctx, edits) })
+		edits = slices.DeleteFunc(slices.Clone(edits), func(e *quotaEdit) bool { return !changedMeanwhile(e.err) })
+		if len(edits) > 0 && !w.retryConflict(ctx, attempts) {
+			return
 		}
 		w.byName = nil
 	}
+}
+
+func changedMeanwhile(err error) bool {
+	return errors.Is(err, meta.ErrConflict) || errors.Is(err, meta.ErrAlreadyExists) || errors.Is(err, meta.ErrNotFound)
 }
 
 func (w *quotaWriter) list(ctx context.Context) error {
@@ -112,48 +129,98 @@ func (w *quotaWriter) find(ctx context.Context, name string) (resource *meta.Kaf
 	return meta.ConfigFor(w.byName[name], name), err
 }
 
-func (w *quotaWriter) alterOnce(ctx context.Context, entity quota.Entity, changes map[string]*float64) error {
-	name := entity.String()
-	resource, err := w.find(ctx, name)
-	if err != nil {
-		return err
-	}
-	var have map[string]float64
-	if resource != nil {
-		config, err := resource.ConfigValues()
-		if err == nil {
-			_, have, err = quota.ParseConfig(name, config)
+// attempt writes all deletions as one batch and all new resources as another. They then share the
+// sync of their directory, and come into force together.
+func (w *quotaWriter) attempt(ctx context.Context, edits []*quotaEdit) {
+	var deletions, creations []*quotaEdit
+	for _, e := range edits {
+		var have map[string]float64
+		if have, e.err = w.read(ctx, e); e.err != nil {
+			continue
 		}
-		if err != nil {
-			return fail(kerr.InvalidRequest, "KafkaQuota %s is invalid; correct or delete it first: %s", resource.Metadata.Name, err)
-		}
-	}
-	want := quota.Merge(have, changes)
-	switch {
-	case maps.Equal(have, want):
-	case len(want) == 0:
-		err = w.Resources.Delete(ctx, meta.KindQuota, resource.Metadata.Name, resource.Metadata.UID)
-	case resource != nil:
-		var patch []byte
-		if patch, err = configPatch(resource.Metadata.ResourceVersion, quotaConfigPatch(resource.Spec.Config, changes)); err == nil {
-			_, err = w.Resources.Patch(ctx, meta.KindQuota, resource.Metadata.Name, patch)
-		}
-	case w.count >= limits.QuotaEntities:
-		return fail(kerr.PolicyViolation, "There are %d KafkaQuota resources, which is the limit; remove some, or use a default.", w.count)
-	default:
-		resource = meta.NewKafkaConfig(meta.KindQuota, name)
-		resource.Spec.Config = make(map[string]any, len(want))
-		for key, value := range want {
-			resource.Spec.Config[key] = quotaNumber(value)
-		}
-		if _, err = w.createConfig(ctx, resource); err == nil {
-			w.count++
+		e.want = quota.Merge(have, e.changes)
+		switch {
+		case maps.Equal(have, e.want):
+		case len(e.want) == 0:
+			deletions = append(deletions, e)
+		case e.resource == nil:
+			creations = append(creations, e)
+		default:
+			e.err = w.patch(ctx, e)
 		}
 	}
+	w.deleteQuotas(ctx, deletions)
+	w.createQuotas(ctx, creations)
+}
+
+// read sets the resource of an edit, and returns its quotas.
+func (w *quotaWriter) read(ctx context.Context, e *quotaEdit) (have map[string]float64, err error) {
+	name := e.entity.String()
+	if e.resource, err = w.find(ctx, name); e.resource == nil || err != nil {
+		return nil, err
+	}
+	config, err := e.resource.ConfigValues()
 	if err == nil {
-		w.written[entity] = want
+		_, have, err = quota.ParseConfig(name, config)
+	}
+	if err != nil {
+		return nil, fail(kerr.InvalidRequest, "KafkaQuota %s is invalid; correct or delete it first: %s", e.resource.Metadata.Name, err)
+	}
+	return have, nil
+}
+
+func (w *quotaWriter) patch(ctx context.Context, e *quotaEdit) error {
+	patch, err := configPatch(e.resource.Metadata.ResourceVersion, quotaConfigPatch(e.resource.Spec.Config, e.changes))
+	if err == nil {
+		_, err = w.Resources.Patch(ctx, meta.KindQuota, e.resource.Metadata.Name, patch)
 	}
 	return err
+}
+
+func (w *quotaWriter) deleteQuotas(ctx context.Context, edits []*quotaEdit) {
+	deletions := make([]meta.Deletion, len(edits))
+	for i, e := range edits {
+		deletions[i] = meta.Deletion{Kind: meta.KindQuota, Name: e.resource.Metadata.Name, UID: e.resource.Metadata.UID}
+	}
+	for i, err := range w.Resources.DeleteAll(ctx, deletions) {
+		if edits[i].err = err; err == nil {
+			w.count--
+		}
+	}
+}
+
+func (w *quotaWriter) createQuotas(ctx context.Context, edits []*quotaEdit) {
+	room := min(max(limits.QuotaEntities-w.count, 0), len(edits))
+	for _, e := range edits[room:] {
+		e.err = fail(kerr.PolicyViolation, "There are %d KafkaQuota resources, which is the limit; remove some, or use a default.", w.count+room)
+	}
+	resources := make([]*meta.KafkaConfig, room)
+	for i, e := range edits[:room] {
+		resources[i] = w.newQuota(e)
+	}
+	for i, result := range w.createConfigs(ctx, resources) {
+		edits[i].err = result.Err
+	}
+}
+
+// newQuota returns the resource for an entity that has none. A file gets the status that the
+// reconciler would give it, which saves a second write. The reconciler still judges it, and
+// corrects the status if another resource has taken the entity meanwhile.
+func (w *quotaWriter) newQuota(e *quotaEdit) *meta.KafkaConfig {
+	name := e.entity.String()
+	resource := meta.NewKafkaConfig(meta.KindQuota, name)
+	resource.Spec.Config = make(map[string]any, len(e.want))
+	for key, value := range e.want {
+		resource.Spec.Config[key] = quotaNumber(value)
+	}
+	values, err := resource.ConfigValues()
+	if err == nil {
+		_, _, err = quota.ParseConfig(name, values)
+	}
+	if err == nil && !w.RemoteStore {
+		resource.Status = meta.AcceptedConfigStatus(values).Stamped(time.Now(), 1, nil)
+	}
+	return resource
 }
 
 // quotaConfigPatch returns a merge patch of spec.config in which keys keep their spelling.
@@ -185,16 +252,17 @@ func quotaNumber(value float64) any {
 }
 
 // awaitWritten waits a moment for the changes to be in force. A stored change counts as accepted.
-func (w *quotaWriter) awaitWritten(r *codec.Request) {
-	if len(w.written) == 0 {
+func (w *quotaWriter) awaitWritten(edits []*quotaEdit) {
+	written := slices.DeleteFunc(slices.Clone(edits), func(e *quotaEdit) bool { return e.err != nil })
+	if len(written) == 0 {
 		return
 	}
 	// An image is published after each change of the quotas in force.
 	await := w.shownBy(func(*meta.Image) bool {
-		maps.DeleteFunc(w.written, func(entity quota.Entity, want map[string]float64) bool {
-			return maps.Equal(w.Quotas.EntityQuotas(entity), want)
+		written = slices.DeleteFunc(written, func(e *quotaEdit) bool {
+			return maps.Equal(w.Quotas.EntityQuotas(e.entity), e.want)
 		})
-		return len(w.written) == 0
+		return len(written) == 0
 	})
-	w.awaitChange(r, storedChange{await: await})
+	w.awaitChange(w.request, storedChange{await: await})
 }

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"kaas/meta"
@@ -81,14 +80,9 @@ func (r *configResources[T]) desired(c T, check func(values map[string]string) e
 		}
 		return meta.ConfigStatus{Config: maps.Clone(before), Conditions: ready("False", meta.ReasonUnresolved, unresolvedMessage(unresolved, forBroker))}
 	}
-	for key, value := range values {
-		values[key] = strings.TrimSpace(value)
-	}
-	if len(values) == 0 {
-		values = nil
-	}
-	r.accepted[c.Meta().UID] = values
-	return meta.ConfigStatus{Config: values, Conditions: ready("True", "Reconciled", "")}
+	status := meta.AcceptedConfigStatus(values)
+	r.accepted[c.Meta().UID] = status.Config
+	return status
 }
 
 // conflict is the status of a resource that an older one keeps from being in force.
@@ -99,26 +93,32 @@ func (r *configResources[T]) conflict(c T, reason, message string) meta.ConfigSt
 
 // write stores statuses, by resource name, that differ from those that stand there.
 func (r *configResources[T]) write(ctx context.Context, statuses map[string]meta.ConfigStatus) {
+	var before []T
+	var changed []meta.Object
 	for _, name := range slices.Sorted(maps.Keys(statuses)) {
-		r.writeOne(ctx, r.objects[name], statuses[name])
+		c := r.objects[name]
+		has := c.ConfigStatus()
+		status := statuses[name].Stamped(time.Now(), c.Meta().Generation, has.Conditions)
+		if maps.Equal(status.Config, has.Config) && status.ObservedGeneration == has.ObservedGeneration &&
+			slices.EqualFunc(status.Conditions, has.Conditions, meta.SameCondition) {
+			continue
+		}
+		next := c.Clone().(T)
+		*next.ConfigStatus() = status
+		before, changed = append(before, c), append(changed, next)
+	}
+	for i, result := range r.store.UpdateStatusAll(ctx, changed) {
+		r.noteWritten(ctx, before[i], result.Object, result.Err)
 	}
 }
 
-func (r *configResources[T]) writeOne(ctx context.Context, c T, status meta.ConfigStatus) {
-	metadata, has := c.Meta(), c.ConfigStatus()
-	status.Conditions = meta.StampConditions(time.Now(), metadata.Generation, has.Conditions, status.Conditions)
-	status.ObservedGeneration = metadata.Generation
-	if maps.Equal(status.Config, has.Config) && status.ObservedGeneration == has.ObservedGeneration &&
-		slices.EqualFunc(status.Conditions, has.Conditions, meta.SameCondition) {
-		return
-	}
-	next := c.Clone().(T)
-	*next.ConfigStatus() = status
-	stored, err := r.store.UpdateStatus(ctx, next)
+// noteWritten takes the result of writing the status of c.
+func (r *configResources[T]) noteWritten(ctx context.Context, c T, stored meta.Object, err error) {
+	metadata := c.Meta()
 	kind := string(c.ResourceKind())
 	switch {
 	case err == nil:
-		meta.LogReady(r.logger, kind+" "+metadata.Name, has.Conditions, status.Conditions)
+		meta.LogReady(r.logger, kind+" "+metadata.Name, c.ConfigStatus().Conditions, stored.(T).ConfigStatus().Conditions)
 		r.note(meta.Event{Type: meta.Modified, Object: stored})
 	case errors.Is(err, meta.ErrNotFound), errors.Is(err, meta.ErrConflict):
 		// Most likely the deletion, or a newer state, is on its way through the watch;

@@ -35,7 +35,7 @@ func startFollower(ctx context.Context, store meta.ResourceStore, logger *slog.L
 	f := &follower{whole: whole}
 	f.loop = watch.New(watch.Options{
 		Store: store, Kinds: []meta.Kind{kind}, Logger: logger,
-		Sync: f.sync, Apply: f.apply, MaxBatch: 1, MinBackoff: limits.ReconcileRetry,
+		Sync: f.sync, Apply: f.apply, MaxBatch: limits.ResourceBatch, MinBackoff: limits.ReconcileRetry,
 	})
 	f.retry = f.loop.NewTask(func(ctx context.Context) {
 		if f.unfinished {
@@ -59,9 +59,16 @@ func (f *follower) sync(ctx context.Context, objects []meta.Object) {
 	f.reconcile(ctx)
 }
 
+// apply reconciles once for resources that come or go together. What precedes an edit is reconciled
+// first, because it stays in force if the edit is refused.
 func (f *follower) apply(ctx context.Context, events iter.Seq[meta.Event]) {
+	noted := false
 	for event := range events {
+		if noted && event.Type == meta.Modified {
+			f.reconcile(ctx)
+		}
 		f.whole.note(event)
+		noted = true
 	}
 	f.reconcile(ctx)
 }

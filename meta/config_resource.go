@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
+	"time"
 )
 
 // Kinds of resources that hold configuration of something that is no resource
@@ -41,6 +43,24 @@ type ConfigStatus struct {
 	Config             map[string]string `json:"config,omitempty"`
 	ObservedGeneration int64             `json:"observedGeneration,omitempty"`
 	Conditions         []Condition       `json:"conditions,omitempty"`
+}
+
+// AcceptedConfigStatus is the status of a resource whose values are put in force. It owns values.
+func AcceptedConfigStatus(values map[string]string) ConfigStatus {
+	for key, value := range values {
+		values[key] = strings.TrimSpace(value)
+	}
+	if len(values) == 0 {
+		values = nil
+	}
+	return ConfigStatus{Config: values, Conditions: []Condition{{Type: ConditionReady, Status: "True", Reason: "Reconciled"}}}
+}
+
+// Stamped returns the status for a generation of a resource that has the conditions before.
+func (s ConfigStatus) Stamped(now time.Time, generation int64, before []Condition) ConfigStatus {
+	s.Conditions = StampConditions(now, generation, before, s.Conditions)
+	s.ObservedGeneration = generation
+	return s
 }
 
 func (s ConfigStatus) clone() ConfigStatus {
