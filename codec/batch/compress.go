@@ -104,7 +104,9 @@ func zstdWriter(kafkaLevel int) (w *zstd.Encoder, pool *sync.Pool, err error) {
 	level := zstdLevel(kafkaLevel)
 	pool = &zstdWriters[level]
 	if w, _ = pool.Get().(*zstd.Encoder); w == nil {
-		w, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true), zstd.WithEncoderLevel(level), zstd.WithWindowSize(zstdWriteWindow))
+		// Like Kafka's, the frames have no checksum: that of the batch covers them.
+		w, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true),
+			zstd.WithEncoderLevel(level), zstd.WithWindowSize(zstdWriteWindow), zstd.WithEncoderCRC(false))
 	}
 	return w, pool, err
 }

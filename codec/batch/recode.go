@@ -22,6 +22,10 @@ type Rewrite struct {
 	SetHorizon bool
 	HorizonMs  int64
 	MaxBytes   int // of the new batch; 0: no bound
+	// Verbatim copies all records without parsing them again, so it excludes Keep and SetHorizon.
+	// MaxTimestampMs must then be what Summarize has found.
+	Verbatim       bool
+	MaxTimestampMs int64
 }
 
 // Rewrite appends the batch to dst with some or all of its records, and with the offsets and producer
@@ -46,9 +50,44 @@ func (v View) Rewrite(dst []byte, o Rewrite) ([]byte, error) {
 	var s Scanner
 	s.Open(v, o.Bounds)
 	defer s.Close()
-	kept, maxMs := 0, int64(NoTimestamp)
+	kept, maxMs := int(v.RecordCount()), o.MaxTimestampMs
+	var last []byte
+	if o.Verbatim {
+		last = s.copyAll(w)
+	} else {
+		kept, maxMs = s.copyKept(w, o.Keep, shift)
+	}
+	err = s.Err()
+	if err == nil {
+		dst, err = w.finish(last)
+	}
+	if errors.Is(err, ErrOutputTooLarge) {
+		err = fmt.Errorf("%w of %d bytes", err, o.MaxBytes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	View(dst[start:]).seal(o.Encoding.Codec, kept, maxMs, horizonMs)
+	return dst, nil
+}
+
+// copyAll writes the remaining bytes to w. Those of an uncompressed batch are returned instead, so
+// that the compressor can read them in place.
+func (s *Scanner) copyAll(w *writer) (last []byte) {
+	if s.in == nil {
+		return s.chunk
+	}
+	for s.refill() {
+		_, s.err = w.Write(s.chunk)
+	}
+	return nil
+}
+
+// copyKept writes the selected records to w, with shift added to their timestamp deltas.
+func (s *Scanner) copyKept(w *writer, keep func(int) bool, shift int64) (kept int, maxMs int64) {
+	maxMs = NoTimestamp
 	for index := 0; s.begin(); index, s.left = index+1, s.left-1 {
-		if o.Keep != nil && !o.Keep(index) {
+		if keep != nil && !keep(index) {
 			s.pass(s.SizeBytes, nil)
 			continue
 		}
@@ -60,20 +99,9 @@ func (v View) Rewrite(dst []byte, o Rewrite) ([]byte, error) {
 		w.plain = append(binary.AppendVarint(w.plain, int64(1+n+rest)), attributes)
 		w.plain = append(w.plain, encoded[:n]...)
 		s.pass(rest, w)
-		kept, maxMs = kept+1, max(maxMs, v.timestampOf(delta))
+		kept, maxMs = kept+1, max(maxMs, s.view.timestampOf(delta))
 	}
-	err = s.Err()
-	if err == nil {
-		dst, err = w.finish()
-	}
-	if errors.Is(err, ErrOutputTooLarge) {
-		err = fmt.Errorf("%w of %d bytes", err, o.MaxBytes)
-	}
-	if err != nil {
-		return nil, err
-	}
-	View(dst[start:]).seal(o.Encoding.Codec, kept, maxMs, horizonMs)
-	return dst, nil
+	return kept, maxMs
 }
 
 // seal makes a copied header fit the new records behind it. A negative horizonMs sets no delete horizon.

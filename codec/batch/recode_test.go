@@ -110,11 +110,51 @@ func TestRecodeRefuses(t *testing.T) {
 	}
 }
 
+func TestVerbatimEqualsTheWalkOverTheRecords(t *testing.T) {
+	t.Parallel()
+	for _, records := range []int{1, 500, 60_000} {
+		for source := None; source <= Zstd; source++ {
+			v := sample(t, source, records)
+			if records > 500 && len(plainRecords(t, v)) <= writerChunkBytes {
+				t.Fatal("the largest batch does not reach the streaming compressors")
+			}
+			for _, target := range []Compression{None, Snappy, LZ4, Zstd} {
+				if records > 500 && source != None && target != LZ4 {
+					continue
+				}
+				walked, err := v.Rewrite(nil, Rewrite{Encoding: target.Encoding()})
+				if err != nil {
+					t.Fatal(err)
+				}
+				copied, err := v.recode(nil, target.Encoding(), 64<<20)
+				if err != nil {
+					t.Fatal(err)
+				}
+				// Compressed bytes may depend on where the pieces end, and the length and CRC with them.
+				if !bytes.Equal(copied[attributesAt:HeaderBytes], walked[attributesAt:HeaderBytes]) ||
+					!View(copied).VerifyCRC() || !bytes.Equal(plainRecords(t, copied), plainRecords(t, walked)) {
+					t.Errorf("%d records from codec %d to %d differ", records, source, target)
+				}
+			}
+		}
+	}
+}
+
+func TestWriterCompressesOnePieceInPlace(t *testing.T) {
+	t.Parallel()
+	w := openWriter(nil, LZ4.Encoding())
+	defer w.close()
+	if _, err := w.finish(sample(t, None, 500)[HeaderBytes:]); err != nil || len(w.plain) > 0 {
+		t.Errorf("%d bytes were copied: %v", len(w.plain), err)
+	}
+}
+
 // recode checks a batch and rewrites all of its records, as a produce to a topic with a codec does.
 func (v View) recode(dst []byte, e Encoding, maxBytes int) ([]byte, error) {
 	bounds := Bounds{MaxBytes: max(maxBytes, 1)}
-	if _, err := v.Summarize(bounds); err != nil {
+	sum, err := v.Summarize(bounds)
+	if err != nil {
 		return nil, err
 	}
-	return v.Rewrite(dst, Rewrite{Encoding: e, Bounds: bounds})
+	return v.Rewrite(dst, Rewrite{Encoding: e, Bounds: bounds, Verbatim: true, MaxTimestampMs: sum.MaxTimestampMs})
 }

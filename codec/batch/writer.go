@@ -69,10 +69,17 @@ func (w *writer) flush() (err error) {
 	return w.bounded(err)
 }
 
-// finish returns the slice with all that was written.
-func (w *writer) finish() (out []byte, err error) {
+// finish returns the slice with all that was written, followed by last.
+func (w *writer) finish(last []byte) (out []byte, err error) {
+	whole := last
+	if w.begun || len(w.plain) > 0 || len(last) > writerChunkBytes {
+		if _, err := w.Write(last); err != nil {
+			return nil, err
+		}
+		whole = w.plain
+	}
 	if !w.begun {
-		w.out.b, err = w.choice.compress(w.out.b, w.plain, w.encoding)
+		w.out.b, err = w.choice.compress(w.out.b, whole, w.encoding)
 	} else if err = w.flush(); err == nil && w.stream != nil {
 		err = w.stream.Close()
 	}

@@ -160,7 +160,10 @@ func recodeBatch(dst, records []byte, c *batchRules, nowMs int64) (Checked, erro
 	if err != nil {
 		return Checked{}, err
 	}
-	rewrite := batch.Rewrite{Encoding: c.Encoding, Choice: c.Zstd, Bounds: c.bounds(), MaxBytes: int(c.MaxMessageBytes)}
+	rewrite := batch.Rewrite{
+		Encoding: c.Encoding, Choice: c.Zstd, Bounds: c.bounds(), MaxBytes: int(c.MaxMessageBytes),
+		Verbatim: true, MaxTimestampMs: checked.MaxTimestamp,
+	}
 	out, err := batch.View(records).Rewrite(dst, rewrite)
 	if err != nil {
 		return Checked{}, unreadable(err)
