@@ -35,6 +35,13 @@ const (
 	clientBufferRecords = 150_000
 )
 
+// lingerFor returns how long records wait for a fuller batch. Beside the broker, franz-go's 10 ms
+// let them pile up until they have left the processor's cache. A distant broker needs full batches,
+// because only five requests are in flight.
+func lingerFor(roundTrip time.Duration) time.Duration {
+	return min(max(roundTrip/4, time.Millisecond), 10*time.Millisecond)
+}
+
 // Produce says how standard input becomes records.
 type Produce struct {
 	Topic        string
@@ -122,7 +129,9 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 	if err := s.prepareEncoders(ctx, p); err != nil {
 		return err
 	}
+	asked := time.Now()
 	detail, err := s.topic(ctx, p.Topic)
+	linger := lingerFor(time.Since(asked))
 	if errors.Is(err, kerr.UnknownTopicOrPartition) && s.autoCreate(ctx, p.Topic) {
 		s.notice("topic %s did not exist; the broker has created it", p.Topic)
 		detail, err = s.topic(ctx, p.Topic)
@@ -147,7 +156,7 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 	compression, _ := compressionCodec(p.Compression)
 	options := []kgo.Opt{kgo.DefaultProduceTopic(p.Topic), kgo.ProducerBatchCompression(compression), kgo.ProducerBatchMaxBytes(p.maxBytes),
 		kgo.MaxBufferedBytes(int(p.maxBytes) + clientBufferBytes), kgo.MaxBufferedRecords(clientBufferRecords),
-		kgo.StopProducerOnDataLossDetected()}
+		kgo.ProducerLinger(linger), kgo.StopProducerOnDataLossDetected()}
 	if p.Partition != nil {
 		if err := checkPartitions(p.Topic, []int32{*p.Partition}, len(detail.Partitions)); err != nil {
 			return err

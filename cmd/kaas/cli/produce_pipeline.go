@@ -19,10 +19,19 @@ import (
 // A chunk leaves when it is full, and before each read of the input, which may block. So no record
 // waits for a later line. Once franz-go has settled all records of a chunk, it is filled again,
 // because allocating and collecting a record costs more than sending it.
+//
+// Reading is faster than sending, so it fills as many chunks as it may. A near broker needs only a
+// few, which stay in the processor's cache. More are allowed whenever none has come back for a while,
+// as with a distant broker or a slow disk.
 
 const (
 	chunkRecords = 512
 	chunkBytes   = 96 << 10
+	// firstChunks are allowed at once, and moreChunks after a chunkWait without a free one. That
+	// step doubles while the waits follow each other.
+	firstChunks = 48
+	moreChunks  = 16
+	chunkWait   = 8 * time.Millisecond
 	// maxChunks bounds the memory while one record of each chunk waits for a slow partition.
 	// Otherwise the limits of franz-go are reached first.
 	maxChunks = 512
@@ -70,10 +79,12 @@ type pipeline struct {
 	result chan error
 
 	// These belong to the goroutine that reads. The chunk may be nil.
-	open     *chunk
-	chunks   int
-	previous chan error
-	lastRead time.Time
+	open        *chunk
+	chunks      int
+	extraChunks int // allowed beyond firstChunks
+	waits       int // since a chunk came back
+	previous    chan error
+	lastRead    time.Time
 }
 
 // send returns when the input has been given to franz-go, up to its first error. The goroutines that
@@ -133,23 +144,34 @@ func (l *pipeline) add(r *kgo.Record, line int) {
 }
 
 func (l *pipeline) openChunk() *chunk {
-	if l.open != nil {
-		return l.open
+	for l.open == nil {
+		if len(l.free) == 0 && l.chunks < min(firstChunks+l.extraChunks, maxChunks) {
+			l.chunks++
+			l.open = l.newChunk()
+		} else {
+			l.awaitChunk()
+		}
 	}
+	return l.open
+}
+
+// awaitChunk opens a free chunk, or allows more of them.
+func (l *pipeline) awaitChunk() {
+	var waited <-chan time.Time
 	if len(l.free) == 0 && l.chunks < maxChunks {
-		l.chunks++
-		l.open = l.newChunk()
-		return l.open
+		waited = time.After(chunkWait)
 	}
 	select {
 	case c := <-l.free:
 		c.records, c.lines, c.settled = c.records[:0], c.lines[:0], 0
 		c.typed, c.encoded = c.typed[:0], c.encoded[:0]
-		l.open = c
+		l.open, l.waits = c, 0
+	case <-waited:
+		l.extraChunks += moreChunks << l.waits
+		l.waits++
 	case <-l.ctx.Done():
 		l.open = &chunk{} // no record is sent any more
 	}
-	return l.open
 }
 
 func (l *pipeline) newChunk() *chunk {

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"kaas/internal/testkit/memregistry"
@@ -97,4 +98,32 @@ func TestLinesTakeNoAllocations(t *testing.T) {
 		}
 		return nil
 	}))
+}
+
+func TestChunksFollowTheBrokersLatency(t *testing.T) {
+	t.Parallel()
+	for latency, want := range map[time.Duration]int{chunkWait / 2: firstChunks, time.Second: maxChunks} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &pipeline{ctx: t.Context(), free: make(chan *chunk, maxChunks)}
+			for range 2 * maxChunks {
+				c := l.openChunk()
+				l.open = nil
+				time.AfterFunc(latency, func() { l.free <- c })
+			}
+			time.Sleep(2 * latency)
+			if l.chunks != want {
+				t.Errorf("%d chunks at a latency of %v, want %d", l.chunks, latency, want)
+			}
+		})
+	}
+}
+
+func TestLingerFollowsTheRoundTrip(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for roundTrip, want := range map[time.Duration]time.Duration{0: ms, 20 * ms: 5 * ms, time.Second: 10 * ms} {
+		if got := lingerFor(roundTrip); got != want {
+			t.Errorf("a round trip of %v lingers %v, want %v", roundTrip, got, want)
+		}
+	}
 }
