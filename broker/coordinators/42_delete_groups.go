@@ -1,7 +1,6 @@
 package coordinators
 
 import (
-	"context"
 	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,13 +37,12 @@ func (c *Coordinators) deleteGroups(r *codec.Request, request *kmsg.DeleteGroups
 	response := kmsg.NewPtrDeleteGroupsResponse()
 	response.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(ids))
 	caller := r.Caller()
-	all := newGather(len(ids), func() { r.Respond(response) })
+	all := newGather(len(ids), func() {
+		logDeletedGroups(c.logger, response.Groups, caller)
+		r.Respond(response)
+	})
 	for i, id := range ids {
 		done := func(code int16) {
-			if code == 0 {
-				c.logger.LogAttrs(context.Background(), slog.LevelInfo, "a request deleted a group",
-					slog.String("group", id), caller)
-			}
 			all.part(func() { response.Groups[i] = deletedGroup(id, code) })
 		}
 		if !c.groupAllowed(r, auth.OperationDelete, id) {
@@ -52,6 +50,28 @@ func (c *Coordinators) deleteGroups(r *codec.Request, request *kmsg.DeleteGroups
 			continue
 		}
 		c.groups.submit(id, func(m *group.Machine, t *coord.Turn) { m.DeleteGroup(t, id, coord.Once(t, done)) }, done)
+	}
+}
+
+// deletedNamesBytes ends a log line of deleted groups. Container runtimes split lines at 16 KiB.
+const deletedNamesBytes = 8 << 10
+
+// logDeletedGroups names many groups in each line, because a line waits for its write and costs
+// more than deleting a group.
+func logDeletedGroups(logger *slog.Logger, results []kmsg.DeleteGroupsResponseGroup, caller slog.Attr) {
+	for len(results) > 0 {
+		var names []string
+		for bytes := 0; len(results) > 0 && bytes < deletedNamesBytes; results = results[1:] {
+			if results[0].ErrorCode == 0 {
+				names = append(names, results[0].Group)
+				bytes += len(results[0].Group) + len(`"",`)
+			}
+		}
+		if len(names) == 1 {
+			logger.Info("a request deleted a group", "group", names[0], caller)
+		} else if len(names) > 1 {
+			logger.Info("a request deleted groups", "groups", names, caller)
+		}
 	}
 }
 
