@@ -4,19 +4,23 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"kaas/codec/batch"
 	"kaas/internal/contain"
 )
 
-// coordBufferKept is what a shard keeps of its batch buffer, and of its append buffer, from turn to turn. Two buffers
-// of 50 shards: 6.4 MiB while all are busy.
+// coordBufferKept is what a shard keeps of its append buffer from turn to turn: 3.2 MiB for 50 busy shards.
 const coordBufferKept = 64 << 10
+
+// builders are shared by all shards, because few of them are in a turn at the same time. A request
+// that writes to every shard would otherwise grow a buffer for each.
+var builders = sync.Pool{New: func() any { return new(batch.Builder) }}
 
 // core is one incarnation of a shard: from a load to the failure or unload that
 // ends it. It has no goroutine, no lock and no clock: whoever calls its methods
-// owns it (the shard's goroutine; a test directly).
+// owns it (the shard's goroutine or a borrower; a test directly).
 type core struct {
 	machine Machine
 	log     Log
@@ -38,8 +42,8 @@ type core struct {
 	// committed. committed ≤ appended < filling always.
 	filling, appended, committed uint64
 
-	builder      batch.Builder // of batch filling; empty when Count is 0
-	sealed       []byte        // finished batches from appended+1 to filling-1, not yet appended
+	builder      *batch.Builder // of batch filling; nil while that is empty
+	sealed       []byte         // finished batches from appended+1 to filling-1, not yet appended
 	maxBatch     int
 	parked       []parkedReply // by rising batch
 	parkedHead   int           // parked[:parkedHead] have left
@@ -141,7 +145,7 @@ func (c *core) emit(t *Turn, records []Record) error {
 	if err != nil {
 		return err
 	}
-	if c.builder.Count() > 0 && c.builder.SizeBytes()+size > c.maxBatch {
+	if c.builder != nil && c.builder.SizeBytes()+size > c.maxBatch {
 		c.seal()
 	}
 	c.emittedBytes += size
@@ -149,7 +153,7 @@ func (c *core) emit(t *Turn, records []Record) error {
 		r := &records[i]
 		r.Offset = -1
 		r.Batch = c.filling
-		c.builder.Append(t.WallMs, r.Key, r.Value)
+		c.openBatch().Append(t.WallMs, r.Key, r.Value)
 		if err := c.machine.Replay(r); err != nil {
 			panic(fmt.Sprintf("coord: the machine cannot replay its own record %x: %v", r.Key, err))
 		}
@@ -169,17 +173,25 @@ func (c *core) size(records []Record) (int, error) {
 	return size, nil
 }
 
+// openBatch returns the builder, to which the caller must add a record.
+func (c *core) openBatch() *batch.Builder {
+	if c.builder == nil {
+		c.builder = builders.Get().(*batch.Builder)
+	}
+	return c.builder
+}
+
 // seal ends the batch that is being filled.
 func (c *core) seal() {
-	sealed, err := c.builder.Build(c.sealed)
+	sealed, err := c.builder.Build(slices.Grow(c.sealed, c.builder.SizeBytes()))
 	if err != nil {
 		panic(fmt.Sprintf("coord: a plain batch cannot be built: %v", err))
 	}
 	c.sealed = sealed
-	if c.builder.SizeBytes() > coordBufferKept {
-		c.builder = batch.Builder{}
-	}
 	c.builder.Reset()
+	c.builder.Transactional, c.builder.HasProducer = false, false
+	builders.Put(c.builder)
+	c.builder = nil
 	c.filling++
 }
 
@@ -192,7 +204,7 @@ func (c *core) park(reply func(err error)) {
 // a confirmation.
 func (c *core) batchToAwait() uint64 {
 	last := c.filling - 1
-	if c.builder.Count() > 0 {
+	if c.builder != nil {
 		last = c.filling
 	} else if c.checkLeader != nil && len(c.sealed) == 0 {
 		last, c.unconfirmed = c.filling, true
@@ -259,7 +271,7 @@ func (c *core) flush() error {
 	}
 	c.emittedBytes = 0
 	clear(c.producers)
-	if c.builder.Count() > 0 {
+	if c.builder != nil {
 		c.seal()
 	}
 	unconfirmed := c.unconfirmed
@@ -340,7 +352,6 @@ func (c *core) end(logger *slog.Logger, err error) {
 
 // releaseBuffers frees what a busy shard reuses. It runs between turns, when the buffers are empty.
 func (c *core) releaseBuffers() {
-	c.builder = batch.Builder{}
 	c.sealed, c.producers = nil, nil
 	c.answers.open = Shrunk(c.answers.open)
 	if c.parkedCount() == 0 {

@@ -42,7 +42,7 @@ func (c *core) begin(producerID int64, producerEpoch int16) {
 		c.producers = producerEpochs{}
 	}
 	c.producers[producerID] = producerEpoch
-	if c.builder.Count() > 0 {
+	if c.builder != nil {
 		c.seal()
 	}
 }
@@ -57,7 +57,7 @@ func (c *core) emitInTransaction(t *Turn, producerID int64, producerEpoch int16,
 	}
 	c.begin(producerID, producerEpoch)
 	c.emittedBytes += size
-	b := &c.builder
+	b := c.openBatch()
 	b.Transactional, b.HasProducer, b.ProducerID, b.ProducerEpoch, b.BaseSequence = true, true, producerID, producerEpoch, -1
 	for i := range records {
 		r := &records[i]
@@ -69,7 +69,6 @@ func (c *core) emitInTransaction(t *Turn, producerID int64, producerEpoch int16,
 		}
 	}
 	c.seal()
-	c.builder.Transactional, c.builder.HasProducer = false, false
 	return nil
 }
 

@@ -39,11 +39,12 @@ func (c *Coordinators) offsetFetchAPI() codec.API {
 }
 
 func (c *Coordinators) offsetFetch(r *codec.Request, request *kmsg.OffsetFetchRequest) {
+	session := *r.Session // read here, on the loop that owns it
 	groups := fetchGroups(request)
 	answers := make([]kmsg.OffsetFetchResponseGroup, len(groups))
 	all := newGather(len(groups), func() { r.Respond(offsetFetchResponse(request.Version, answers)) })
 	for i := range groups {
-		c.fetchOffsets(r, &groups[i], request.Version, request.RequireStable, func(answer *kmsg.OffsetFetchResponseGroup) {
+		c.fetchOffsets(r, &session, &groups[i], request.Version, request.RequireStable, func(answer *kmsg.OffsetFetchResponseGroup) {
 			all.part(func() { answers[i] = *answer })
 		})
 	}
@@ -87,7 +88,7 @@ func offsetFetchResponse(version int16, groups []kmsg.OffsetFetchResponseGroup) 
 }
 
 // fetchOffsets answers for one group; done is called once.
-func (c *Coordinators) fetchOffsets(r *codec.Request, asked *kmsg.OffsetFetchRequestGroup, version int16, requireStable bool, done func(*kmsg.OffsetFetchResponseGroup)) {
+func (c *Coordinators) fetchOffsets(r *codec.Request, session *codec.Session, asked *kmsg.OffsetFetchRequestGroup, version int16, requireStable bool, done func(*kmsg.OffsetFetchResponseGroup)) {
 	if !c.groupAllowed(r, auth.OperationDescribe, asked.Group) {
 		done(c.fetchFailed(asked, version, kerr.GroupAuthorizationFailed.Code))
 		return
@@ -101,11 +102,10 @@ func (c *Coordinators) fetchOffsets(r *codec.Request, asked *kmsg.OffsetFetchReq
 		return
 	}
 	if asked.Topics == nil {
-		session := *r.Session // read here, on the loop that owns it
 		c.submitRead(r, asked.Group,
 			func(m *group.Machine, t *coord.Turn) {
 				m.OffsetFetch(t, asked, requireStable, coord.Once(t, func(answer *kmsg.OffsetFetchResponseGroup) {
-					c.hideTopics(&session, version, answer)
+					c.hideTopics(session, version, answer)
 					done(answer)
 				}))
 			},

@@ -78,6 +78,7 @@ func (c *Coordinators) needsDescribe(resource auth.ResourceType, denied *kerr.Er
 
 func (c *Coordinators) findCoordinatorResponse(r *codec.Request, request *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	response := kmsg.NewPtrFindCoordinatorResponse()
+	response.Coordinators = slices.Grow(response.Coordinators, len(request.CoordinatorKeys))
 	for _, key := range request.CoordinatorKeys {
 		response.Coordinators = append(response.Coordinators, c.coordinatorOf(r, request.CoordinatorType, key))
 	}

@@ -33,7 +33,7 @@ func (c *Coordinators) describeGroupsAPI() codec.API {
 }
 
 func (c *Coordinators) describeGroups(r *codec.Request, request *kmsg.DescribeGroupsRequest) {
-	session := *r.Session // read here, on the loop that owns it
+	session := new(*r.Session) // read here, on the loop that owns it
 	version, operations := request.Version, request.IncludeAuthorizedOperations
 	response := kmsg.NewPtrDescribeGroupsResponse()
 	response.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(request.Groups))

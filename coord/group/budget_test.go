@@ -222,7 +222,7 @@ var budgetLoads = map[string]func(w *budgetWorld, i int) int16{
 
 // Not parallel: it measures the heap.
 func TestEstimatesMatchTheHeap(t *testing.T) {
-	const slackBytes = 150 << 10 // the shard keeps two buffers of 64 KiB
+	const slackBytes = 150 << 10 // for the shard's buffers
 	for name, add := range testutil.Sorted(budgetLoads) {
 		t.Run(name, func(t *testing.T) {
 			w := newBudgetWorld(t, 1<<30)

@@ -47,7 +47,7 @@ func (m *Machine) Count() Census {
 	c := Census{Classic: map[string]int64{}, Consumer: map[string]int64{}}
 	for _, g := range m.groups {
 		for _, partitions := range g.offsets.topics {
-			c.Offsets += int64(len(partitions))
+			c.Offsets += int64(len(partitions.all()))
 		}
 		s := g.membership.summary()
 		groups, members := c.OfType(s.groupType)

@@ -67,13 +67,19 @@ type classicGroup struct {
 }
 
 func (m *Machine) newClassicGroup(of *group) *classicGroup {
-	g := &classicGroup{
-		group: of, stateSinceMs: -1, initialLeftMs: -1,
-		members: map[string]*member{}, static: map[string]string{}, pending: map[string]*pendingMember{}, votes: map[string]int{},
-	}
+	g := &classicGroup{group: of, stateSinceMs: -1, initialLeftMs: -1}
 	g.rebalance.Fire = func(t *coord.Turn) { m.rebalanceTimer(t, g) }
 	g.syncExpiry.Fire = func(t *coord.Turn) { m.syncExpired(t, g) }
 	return g
+}
+
+// makeMaps precedes the first member or handed-out id. Many groups only store offsets, and each map
+// is an object that the garbage collector and a listing have to visit.
+func (g *classicGroup) makeMaps() {
+	if g.members == nil {
+		g.members, g.pending = map[string]*member{}, map[string]*pendingMember{}
+		g.static, g.votes = map[string]string{}, map[string]int{}
+	}
 }
 
 func (g *classicGroup) summary() summary {
@@ -195,6 +201,7 @@ func (g *classicGroup) ordered() []*member {
 
 // add puts a member in; the first one leads.
 func (g *classicGroup) add(mem *member) {
+	g.makeMaps()
 	g.joined++
 	mem.number = g.joined
 	g.members[mem.id] = mem

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"kaas/coord"
 	"kaas/internal/clock"
 
@@ -34,6 +36,7 @@ func (m *Machine) OffsetCommit(t *coord.Turn, req *kmsg.OffsetCommitRequest, don
 	b := commitBatch{group: req.Group, room: t.Room()}
 	for i := range req.Topics {
 		topic := &req.Topics[i]
+		b.records = slices.Grow(b.records, min(len(topic.Partitions), t.Room()/offsetKeyBytes(req.Group, topic.Topic)))
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
 			o := offset{offset: p.Offset, leaderEpoch: p.LeaderEpoch, commitMs: t.WallMs, expireMs: expireMs, topicID: topic.TopicID}

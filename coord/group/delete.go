@@ -2,6 +2,7 @@ package group
 
 import (
 	"slices"
+	"sync"
 
 	"kaas/coord"
 
@@ -27,9 +28,20 @@ func (m *Machine) DeleteGroup(t *coord.Turn, id string, done func(code int16)) {
 	}
 }
 
+// tombstoneBuffer holds the tombstones of a group of usual size, so that deleting it makes no garbage.
+type tombstoneBuffer struct {
+	records [64]coord.Record
+	keys    [8 << 10]byte
+}
+
+var tombstoneBuffers = sync.Pool{New: func() any { return new(tombstoneBuffer) }}
+
 func (m *Machine) removeGroup(t *coord.Turn, g *group, done func(code int16)) {
 	id := g.id
-	tombstones := g.offsetTombstones(g.offsets.topicNames(), func(string, int32, offset) bool { return true })
+	buffer := tombstoneBuffers.Get().(*tombstoneBuffer)
+	defer tombstoneBuffers.Put(buffer)
+	all := func(string, int32, offset) bool { return true }
+	tombstones := g.appendOffsetTombstones(buffer.records[:0], buffer.keys[:0], g.offsets.topicNames(), all)
 	for _, p := range g.offsets.pendingOnly() {
 		tombstones = append(tombstones, offsetTombstone(id, p.topic, p.partition))
 	}
@@ -38,25 +50,34 @@ func (m *Machine) removeGroup(t *coord.Turn, g *group, done func(code int16)) {
 	}
 	g.deleting = true
 	m.emitTombstones(t, g, append(tombstones, g.membership.tombstones()...))
-	g.deleting = false
+	g.recount()
 	if classic, ok := g.membership.(*classicGroup); ok {
 		classic.dropPending(t) // as in Kafka
 	}
 	m.dropIfVoid(t, g)
+	g.deleting = false
 	t.Reply(func(err error) { done(ErrorCode(err)) })
 }
 
 // offsetTombstones delete those committed offsets of the topics for which drop is true.
-func (g *group) offsetTombstones(topics []string, drop func(topic string, partition int32, o offset) bool) (tombstones []coord.Record) {
-	var keys []byte // the keys of a topic share one allocation
+func (g *group) offsetTombstones(topics []string, drop func(topic string, partition int32, o offset) bool) []coord.Record {
+	return g.appendOffsetTombstones(nil, nil, topics, drop)
+}
+
+// appendOffsetTombstones puts the keys into the capacity of keys. Further keys of a topic share one
+// allocation.
+func (g *group) appendOffsetTombstones(
+	tombstones []coord.Record, keys []byte, topics []string, drop func(topic string, partition int32, o offset) bool,
+) []coord.Record {
 	for _, topic := range topics {
-		partitions, stored := g.offsets.partitions(topic), g.offsets.topics[topic]
-		for i, partition := range partitions {
-			if !drop(topic, partition, *stored[partition]) {
+		stored := g.offsets.topics[topic].sorted()
+		for i := range stored {
+			partition := stored[i].partition
+			if !drop(topic, partition, stored[i]) {
 				continue
 			}
 			if keyBytes := offsetKeyBytes(g.id, topic); cap(keys) < keyBytes {
-				left := min(len(partitions)-i, groupTombstonesPerBatch)
+				left := min(len(stored)-i, groupTombstonesPerBatch)
 				keys, tombstones = make([]byte, 0, left*keyBytes), slices.Grow(tombstones, left)
 			}
 			keys = appendOffsetKey(keys, g.id, topic, partition)

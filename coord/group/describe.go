@@ -63,13 +63,16 @@ func (g *classicGroup) describeMember(mem *member) kmsg.DescribeGroupsResponseGr
 	return r
 }
 
-// ListGroups lists the shard's groups; empty filters let everything through. The
+// ListGroups lists the shard's groups in no order; empty filters let everything through. The
 // filters compare without case, as Kafka does.
 func (m *Machine) ListGroups(t *coord.Turn, states, types []string, done func([]kmsg.ListGroupsResponseGroup, error)) {
 	var list []kmsg.ListGroupsResponseGroup
 	wantsState, wantsType := newFilter(states), newFilter(types)
-	for _, id := range m.sortedIDs() {
-		if s := m.groups[id].membership.summary(); wantsType(s.groupType) && wantsState(s.state) {
+	if len(states)+len(types) == 0 {
+		list = slices.Grow(list, len(m.groups))
+	}
+	for id, g := range m.groups {
+		if s := g.membership.summary(); wantsType(s.groupType) && wantsState(s.state) {
 			list = append(list, kmsg.ListGroupsResponseGroup{Group: id, ProtocolType: s.protocolType, GroupState: s.state, GroupType: s.groupType})
 		}
 	}
@@ -82,6 +85,9 @@ func (m *Machine) ListGroups(t *coord.Turn, states, types []string, done func([]
 
 // newFilter searches the list once for each value, not once for each group: it may be long.
 func newFilter(filter []string) func(value string) bool {
+	if len(filter) == 0 {
+		return func(string) bool { return true }
+	}
 	decided := map[string]bool{}
 	return func(value string) bool {
 		wanted, ok := decided[value]
@@ -97,5 +103,5 @@ func passes(filter []string, value string) bool {
 	if value == "NotReady" {
 		value = "not_ready" // the only spelling that Kafka's filter matches
 	}
-	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, value) })
+	return slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, value) })
 }

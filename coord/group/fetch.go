@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"kaas/coord"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,26 +23,19 @@ func (m *Machine) OffsetFetch(t *coord.Turn, req *kmsg.OffsetFetchRequestGroup, 
 		return
 	}
 	if req.Topics == nil {
-		for _, name := range g.offsets.topicNames() {
-			topic := kmsg.OffsetFetchResponseGroupTopic{Topic: name}
-			for _, partition := range g.offsets.partitions(name) {
-				o, _ := g.offsets.get(name, partition)
-				if o.kept() {
-					continue
-				}
-				topic.TopicID = o.topicID
-				topic.Partitions = append(topic.Partitions, g.fetchOne(name, o.topicID, partition, requireStable))
-			}
-			if len(topic.Partitions) > 0 {
-				r.Topics = append(r.Topics, topic)
-			}
-		}
+		r.Topics = g.fetchAll(requireStable)
 	}
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: asked.Topic, TopicID: asked.TopicID}
+		topic.Partitions = slices.Grow(topic.Partitions, len(asked.Partitions))
+		stored := g.offsets.topics[asked.Topic]
 		for _, partition := range asked.Partitions {
-			p := g.fetchOne(asked.Topic, asked.TopicID, partition, requireStable)
+			o := stored.find(partition)
+			if o != nil && (o.kept() || !sameTopic(o.topicID, asked.TopicID)) {
+				o = nil // of an earlier topic with this name
+			}
+			p := g.fetchOne(asked.Topic, partition, o, requireStable)
 			if m.awaitsMirror(g, asked.Topic, asked.TopicID, partition) {
 				p.ErrorCode = codeUnstableOffset
 				if !requireStable { // such a client may not know that code
@@ -58,17 +53,41 @@ func (m *Machine) OffsetFetch(t *coord.Turn, req *kmsg.OffsetFetchRequestGroup, 
 	})
 }
 
-// fetchOne is one offset. One that was committed to a topic of the same name but
-// another id does not count: the topic was deleted and made anew.
-func (g *group) fetchOne(topic string, topicID [16]byte, partition int32, requireStable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
+// fetchAll lists the group's offsets in all topics.
+func (g *group) fetchAll(requireStable bool) (topics []kmsg.OffsetFetchResponseGroupTopic) {
+	for _, name := range g.offsets.topicNames() {
+		stored := g.offsets.topics[name].sorted()
+		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: name}
+		topic.Partitions = slices.Grow(topic.Partitions, len(stored))
+		for i := range stored {
+			if o := &stored[i]; !o.kept() {
+				topic.TopicID = o.topicID
+				topic.Partitions = append(topic.Partitions, g.fetchOne(name, o.partition, o, requireStable))
+			}
+		}
+		if len(topic.Partitions) > 0 {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
+}
+
+// noMetadata is shared by the responses, and never changed. Most offsets have no metadata.
+var noMetadata = new("")
+
+// fetchOne is the answer for one partition. o is nil if it has no offset.
+func (g *group) fetchOne(topic string, partition int32, o *offset, requireStable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
 	p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = partition, noOffset, noLeaderEpoch, kmsg.StringPtr("")
+	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = partition, noOffset, noLeaderEpoch, noMetadata
 	if requireStable && g.offsets.hasPending(topic, partition) {
 		p.ErrorCode = codeUnstableOffset
 		return p
 	}
-	if o, ok := g.offsets.get(topic, partition); ok && sameTopic(o.topicID, topicID) && !o.kept() {
-		p.Offset, p.LeaderEpoch, p.Metadata = o.offset, o.leaderEpoch, kmsg.StringPtr(o.metadata)
+	if o != nil {
+		p.Offset, p.LeaderEpoch = o.offset, o.leaderEpoch
+		if o.metadata != "" {
+			p.Metadata = new(o.metadata)
+		}
 	}
 	return p
 }

@@ -27,7 +27,7 @@ const (
 	offsetTopicBytes = 260
 	offsetMapBytes   = 256
 	markBytes        = 48
-	transactionBytes = 700 // the maps for one producer's pending offsets
+	transactionBytes = 300 // the maps for one producer's pending offsets
 	// usualTextBytes is the length up to which a group id or an offset's metadata is nothing special.
 	usualTextBytes = 128
 

@@ -171,6 +171,7 @@ func (j *joining) handOut(t *coord.Turn, id string) {
 	}
 	p := &pendingMember{id: id}
 	p.session.Fire = func(t *coord.Turn) { m.removePending(t, g, p) }
+	g.makeMaps()
 	g.pending[id] = p
 	g.membersBytes += p.bytes()
 	g.recount()

@@ -13,7 +13,7 @@ import (
 )
 
 // Machine is the state machine of one shard: all groups that hash to it.
-// Owner: the shard's goroutine.
+// Owner: whoever takes the shard's turn.
 type Machine struct {
 	config *Config
 	logger *slog.Logger
@@ -156,6 +156,9 @@ func (m *Machine) dropIfVoid(t *coord.Turn, g *group) {
 // replayedRemoval follows a tombstone or a marker. A load drops a void group at once, because a log
 // that is not compacted yet can have far more groups than ever existed together.
 func (m *Machine) replayedRemoval(g *group) {
+	if g.deleting {
+		return // removeGroup counts once, at the end
+	}
 	g.recount()
 	if m.replaying && m.isVoid(g) {
 		m.drop(g)

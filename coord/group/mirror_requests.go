@@ -36,13 +36,13 @@ func (m *Machine) FetchForMirror(t *coord.Turn, id string, currentID func(topic 
 	for name, partitions := range g.offsets.topics {
 		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: name}
 		topicID := currentID(name)
-		for partition, o := range partitions {
+		for _, o := range partitions.all() {
 			field := offsetmark.Field{Revision: o.revision(), Kept: o.kept() || !sameTopic(o.topicID, topicID)}
 			if o.mark != nil {
 				field.Mark = *o.mark
 			}
 			p := kmsg.OffsetFetchResponseGroupTopicPartition{
-				Partition: partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: new(o.metadata),
+				Partition: o.partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: new(o.metadata),
 			}
 			field.AddTo(&p.UnknownTags)
 			topic.Partitions = append(topic.Partitions, p)

@@ -18,6 +18,7 @@ const (
 type offset struct {
 	offset      int64
 	leaderEpoch int32 // -1: not given
+	partition   int32 // set when it is stored
 	metadata    string
 	commitMs    int64    // wall clock of the commit
 	expireMs    int64    // -1: by offsets.retention.minutes; else given by OffsetCommit v2–v4
@@ -29,10 +30,10 @@ type offset struct {
 
 // offsets are the committed offsets of one group. Changed by Replay only.
 type offsets struct {
-	topics map[string]map[int32]*offset
+	topics map[string]*partitionOffsets
 	// pending offsets of open transactions, by producer id. They do not count until
 	// the marker is replayed.
-	pending map[int64]map[string]map[int32]*offset
+	pending map[int64]map[string]*partitionOffsets
 
 	committedBytes, pendingBytes int64
 	keyBytes                     int64 // see longIDBytes
@@ -45,7 +46,7 @@ type offsets struct {
 func (o *offsets) void() bool { return len(o.topics) == 0 && len(o.pending) == 0 }
 
 func (o *offsets) get(topic string, partition int32) (offset, bool) {
-	if value := o.topics[topic][partition]; value != nil {
+	if value := o.topics[topic].find(partition); value != nil {
 		return *value, true
 	}
 	return offset{}, false
@@ -53,7 +54,7 @@ func (o *offsets) get(topic string, partition int32) (offset, bool) {
 
 func (o *offsets) set(topic string, partition int32, value offset) {
 	if o.topics == nil {
-		o.topics = map[string]map[int32]*offset{}
+		o.topics = map[string]*partitionOffsets{}
 		o.committedBytes += offsetMapBytes
 	}
 	o.committedBytes += o.put(o.topics, topic, partition, value)
@@ -74,11 +75,11 @@ func (o *offsets) remove(topic string, partition int32) {
 // setPending returns true when this is the producer's first pending offset here.
 func (o *offsets) setPending(producerID int64, topic string, partition int32, value offset) bool {
 	if o.pending == nil {
-		o.pending = map[int64]map[string]map[int32]*offset{}
+		o.pending = map[int64]map[string]*partitionOffsets{}
 	}
 	first := o.pending[producerID] == nil
 	if first {
-		o.pending[producerID] = map[string]map[int32]*offset{}
+		o.pending[producerID] = map[string]*partitionOffsets{}
 		o.pendingBytes += transactionBytes
 	}
 	o.pendingBytes += o.put(o.pending[producerID], topic, partition, value)
@@ -100,10 +101,10 @@ func (o *offsets) endPending(producerID int64, commit bool) {
 	o.pendingBytes -= transactionBytes
 	for topic, partitions := range topics {
 		o.pendingBytes -= offsetTopicBytes + textBytes(topic)
-		for partition, value := range partitions {
+		for _, value := range partitions.all() {
 			o.pendingBytes -= value.bytes() + o.keyBytes
-			if old, _ := o.get(topic, partition); commit && old.order <= value.order {
-				o.set(topic, partition, *value)
+			if old, _ := o.get(topic, value.partition); commit && old.order <= value.order {
+				o.set(topic, value.partition, value)
 			}
 		}
 		o.users.Remove(topic, o.group)
@@ -113,7 +114,7 @@ func (o *offsets) endPending(producerID int64, commit bool) {
 // hasPending says whether an open transaction may still change the offset.
 func (o *offsets) hasPending(topic string, partition int32) bool {
 	for _, topics := range o.pending {
-		if _, ok := topics[topic][partition]; ok {
+		if topics[topic].find(partition) != nil {
 			return true
 		}
 	}
@@ -128,7 +129,8 @@ func (o *offsets) pendingOnly() []topicPartition {
 	var only []topicPartition
 	for _, producerID := range slices.Sorted(maps.Keys(o.pending)) {
 		for _, topic := range slices.Sorted(maps.Keys(o.pending[producerID])) {
-			for _, partition := range slices.Sorted(maps.Keys(o.pending[producerID][topic])) {
+			for _, value := range o.pending[producerID][topic].sorted() {
+				partition := value.partition
 				if _, committed := o.get(topic, partition); !committed && !slices.Contains(only, topicPartition{topic, partition}) {
 					only = append(only, topicPartition{topic, partition})
 				}
@@ -142,7 +144,7 @@ func (o *offsets) pendingOnly() []topicPartition {
 func (o *offsets) pendingID(p topicPartition) [16]byte {
 	var newest offset
 	for _, topics := range o.pending {
-		if value, ok := topics[p.topic][p.partition]; ok && value.order > newest.order {
+		if value := topics[p.topic].find(p.partition); value != nil && value.order > newest.order {
 			newest = *value
 		}
 	}
@@ -154,10 +156,8 @@ type topicPartition struct {
 	partition int32
 }
 
-// topicNames in order; so are partitions. Replies and tombstones are made in it.
+// topicNames in order. Replies and tombstones are made in it.
 func (o *offsets) topicNames() []string { return sortedKeys(o.topics) }
-
-func (o *offsets) partitions(topic string) []int32 { return sortedKeys(o.topics[topic]) }
 
 // sortedKeys allocates once, where slices.Sorted grows its result.
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
@@ -170,37 +170,40 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 }
 
 // put returns by how many bytes topics has grown.
-func (o *offsets) put(topics map[string]map[int32]*offset, topic string, partition int32, value offset) int64 {
+func (o *offsets) put(topics map[string]*partitionOffsets, topic string, partition int32, value offset) int64 {
+	value.partition = partition
 	bytes := value.bytes()
 	partitions := topics[topic]
 	if partitions == nil {
-		partitions = map[int32]*offset{}
+		partitions = &partitionOffsets{}
 		topics[topic] = partitions
 		o.users.Add(topic, o.group)
 		bytes += offsetTopicBytes + textBytes(topic)
 	}
-	if old := partitions[partition]; old != nil {
+	if old := partitions.find(partition); old != nil {
 		bytes -= old.bytes()
 		*old = value
 		return bytes
 	}
-	partitions[partition] = new(value)
+	partitions.add(value)
 	return bytes + o.keyBytes
 }
 
 // take deletes an offset, and returns by how many bytes topics has shrunk.
-func (o *offsets) take(topics map[string]map[int32]*offset, topic string, partition int32) int64 {
+func (o *offsets) take(topics map[string]*partitionOffsets, topic string, partition int32) int64 {
 	partitions := topics[topic]
-	old := partitions[partition]
-	if old == nil {
+	i := partitions.position(partition)
+	if i < 0 {
 		return 0
 	}
-	bytes := old.bytes() + o.keyBytes
-	delete(partitions, partition)
-	if len(partitions) == 0 {
+	bytes := partitions.values[i].bytes() + o.keyBytes
+	partitions.removeAt(i)
+	if len(partitions.values) == 0 {
 		delete(topics, topic)
 		o.users.Remove(topic, o.group)
 		bytes += offsetTopicBytes + textBytes(topic)
+	} else if !o.group.deleting {
+		partitions.shrinkSparse()
 	}
 	return bytes
 }

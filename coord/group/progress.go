@@ -33,13 +33,13 @@ func (m *Machine) Progress() []Progress {
 		p := Progress{ID: g.id, Protocol: s.groupType, State: s.state, Members: s.members}
 		count := 0
 		for _, partitions := range g.offsets.topics {
-			count += len(partitions)
+			count += len(partitions.all())
 		}
 		p.Offsets = make([]PartitionOffset, 0, count)
 		for topic, partitions := range g.offsets.topics {
-			for partition, o := range partitions {
+			for _, o := range partitions.all() {
 				if o.offset >= 0 && !o.kept() {
-					p.Offsets = append(p.Offsets, PartitionOffset{Topic: topic, TopicID: o.topicID, Partition: partition, Offset: o.offset})
+					p.Offsets = append(p.Offsets, PartitionOffset{Topic: topic, TopicID: o.topicID, Partition: o.partition, Offset: o.offset})
 				}
 			}
 		}

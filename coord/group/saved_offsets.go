@@ -13,10 +13,10 @@ func (m *Machine) SaveOffsets(t *coord.Turn, topics map[meta.UUID]string, done f
 	saved := map[meta.UUID][]meta.CommittedOffset{}
 	for id, name := range topics {
 		for g := range m.users.Values(name) {
-			for partition, o := range g.offsets.topics[name] {
+			for _, o := range g.offsets.topics[name].all() {
 				if sameTopic(o.topicID, id) {
 					saved[id] = append(saved[id], meta.CommittedOffset{
-						Group: g.id, Partition: partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
+						Group: g.id, Partition: o.partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
 					})
 				}
 			}
@@ -30,7 +30,7 @@ func (m *Machine) HasPendingOffsets(topics map[meta.UUID]string) bool {
 	for _, name := range topics {
 		for g := range m.users.Values(name) {
 			for _, pending := range g.offsets.pending {
-				if len(pending[name]) > 0 {
+				if pending[name] != nil {
 					return true
 				}
 			}

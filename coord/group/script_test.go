@@ -496,6 +496,7 @@ func (s *script) list(w words) {
 	s.turn(func(m *Machine, t *coord.Turn) {
 		m.ListGroups(t, w.list("states"), w.list("types"), func(groups []kmsg.ListGroupsResponseGroup, err error) {
 			text := ""
+			slices.SortFunc(groups, func(a, b kmsg.ListGroupsResponseGroup) int { return strings.Compare(a.Group, b.Group) })
 			for _, g := range groups {
 				text += fmt.Sprintf(" %s[%s %s %s]", g.Group, g.ProtocolType, g.GroupState, g.GroupType)
 			}

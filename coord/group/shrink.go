@@ -8,9 +8,6 @@ import "kaas/coord"
 func (o *offsets) shrink() {
 	o.topics = coord.Shrunk(o.topics)
 	o.pending = coord.Shrunk(o.pending)
-	for topic, partitions := range o.topics {
-		o.topics[topic] = coord.Shrunk(partitions)
-	}
 }
 
 func (g *classicGroup) shrink() {

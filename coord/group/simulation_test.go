@@ -259,7 +259,8 @@ func durable(m *Machine) map[string]string {
 	for id, g := range m.groups {
 		text := ""
 		for _, topic := range g.offsets.topicNames() {
-			for _, partition := range g.offsets.partitions(topic) {
+			for _, stored := range g.offsets.topics[topic].sorted() {
+				partition := stored.partition
 				o, _ := g.offsets.get(topic, partition)
 				text += fmt.Sprintf(" %s/%d=%d at %d", topic, partition, o.offset, o.commitMs)
 			}
