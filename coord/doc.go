@@ -34,6 +34,7 @@
 // any goroutine and only reach the shard's mailbox. Reply functions run on the
 // shard's goroutine, or on the submitter's when the event was refused.
 // With Options.QueueAppends, a second goroutine calls the log while there is something to append.
+// While such a shard sleeps, Submit runs a brief event on its caller's goroutine (borrow.go).
 //
 // # Locks
 //

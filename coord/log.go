@@ -54,8 +54,8 @@ type Record struct {
 	ProducerEpoch int16
 }
 
-// Machine is the state machine of one shard. Its methods run on the shard's
-// goroutine.
+// Machine is the state machine of one shard. Its methods run one at a time, on the shard's
+// goroutine or in a brief event.
 type Machine interface {
 	// Replay applies one record; it is the only mutator of the durable part. The
 	// record's bytes are valid during the call. At load an error means that the

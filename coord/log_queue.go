@@ -28,7 +28,7 @@ const (
 // made the call itself would answer no heartbeat meanwhile, and its members would be expelled.
 // Replies need no change, because they wait for the commit and not for the append.
 //
-// Only the shard's goroutine calls the methods.
+// Only the owner of the core calls the methods.
 type logQueue struct {
 	ctx     context.Context // ends the retries of an append
 	worker  sync.WaitGroup

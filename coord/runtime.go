@@ -13,8 +13,12 @@ import (
 // Event is one request, or one message of the broker, for the machine of a shard.
 // Exactly one of the functions is called, once, unless the machine panics: see Once.
 type Event[M Machine] struct {
-	// Run handles the event on the shard's goroutine.
+	// Run handles the event on the shard's goroutine, unless it is brief.
 	Run func(m M, t *Turn)
+	// Brief, if set, reports whether Run will take only microseconds, without a call that waits, such
+	// as Turn.CheckProducer. It must change nothing. With Options.QueueAppends, Submit may then
+	// call Run itself.
+	Brief func(m M, t *Turn) bool
 	// Refused is called when the event never reaches a machine, on any goroutine.
 	Refused func(err error)
 	// Key is the group or transactional id, if the event has one.
@@ -98,6 +102,9 @@ func (r *Runtime[M]) Submit(index int32, e Event[M]) {
 	r.mu.RUnlock()
 	if s == nil {
 		e.Refused(ErrNotCoordinator)
+		return
+	}
+	if e.Brief != nil && s.tryBorrow(e) {
 		return
 	}
 	if err := s.submit(e); err != nil {

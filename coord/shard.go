@@ -50,12 +50,16 @@ type shard[M Machine] struct {
 	cancel  context.CancelFunc
 	ctx     context.Context // ends a load and the waits between loads
 
-	// These belong to the goroutine. They are here so that they outlive a panic.
-	events    []Event[M] // of this turn; the first posted of them are messages of the broker
-	posted    int
-	next      int                   // events[next:] have not run
-	request   Event[M]              // the request that runs
-	suspended map[requestKind]int64 // until when
+	// lent holds the core while the goroutine sleeps; see borrow.go.
+	lent chan *core
+
+	// These belong to whoever holds the core. They are here so that they outlive a panic.
+	borrowerErr error      // ends the incarnation when the goroutine wakes
+	events      []Event[M] // of this turn; the first posted of them are messages of the broker
+	posted      int
+	next        int                   // events[next:] have not run
+	request     Event[M]              // the request that runs
+	suspended   map[requestKind]int64 // until when
 }
 
 // mailbox is how other goroutines reach the owner.
@@ -93,6 +97,7 @@ func newShard[M Machine](r *Runtime[M], index int32, log Log) *shard[M] {
 	return &shard[M]{
 		runtime: r, index: index, log: log, logger: r.options.Logger.With("shard", index),
 		box: &mailbox[M]{wake: make(chan struct{}, 1)}, ended: make(chan struct{}), ctx: ctx, cancel: cancel,
+		lent: make(chan *core, 1),
 	}
 }
 
@@ -291,7 +296,9 @@ func (s *shard[M]) run(core *core, machine M) error {
 			if stopping == draining && core.parkedCount() == 0 && s.idle() {
 				return ErrNotCoordinator
 			}
-			s.wait(core, timer)
+			if err := s.wait(core, timer); err != nil {
+				return err
+			}
 			continue
 		}
 		turn := core.turn(s.runtime.nowMs(), s.runtime.wallMs())
@@ -361,8 +368,9 @@ func (s *shard[M]) idle() bool {
 	return len(s.box.queue) == 0 && len(s.box.posted) == 0
 }
 
-// wait sleeps until the mailbox rings or the next timer is due.
-func (s *shard[M]) wait(core *core, timer *time.Timer) {
+// wait sleeps until the mailbox rings or the next timer is due. It returns the failure of a
+// turn that a borrower has taken meanwhile.
+func (s *shard[M]) wait(core *core, timer *time.Timer) error {
 	wait := time.Hour
 	if s.events != nil || core.sealed != nil {
 		wait = coordIdle
@@ -371,14 +379,23 @@ func (s *shard[M]) wait(core *core, timer *time.Timer) {
 		wait = min(wait, clock.FromMillis(atMs-s.runtime.nowMs()))
 	}
 	timer.Reset(wait)
+	idle := false
+	s.lent <- core
 	select {
 	case <-s.box.wake:
 	case <-timer.C:
-		if wait == coordIdle {
-			s.events = nil
-			core.releaseBuffers()
-		}
+		idle = wait == coordIdle
 	}
+	<-s.lent
+	if err := s.borrowerErr; err != nil {
+		s.borrowerErr = nil
+		return err
+	}
+	if idle {
+		s.events = nil
+		core.releaseBuffers()
+	}
+	return nil
 }
 
 // close ends an incarnation: no new events, and everyone who waits gets err.

@@ -49,11 +49,11 @@ func (c *Coordinators) offsetCommit(r *codec.Request, request *kmsg.OffsetCommit
 		r.Respond(response)
 		return
 	}
-	commit := (*group.Machine).OffsetCommit
+	commit, brief := (*group.Machine).OffsetCommit, inAnyGroup
 	if r.Session.Principal == offsetmark.Principal {
-		commit = (*group.Machine).CommitForMirror
+		commit, brief = (*group.Machine).CommitForMirror, nil
 	}
-	c.groups.submit(request.Group,
+	c.submitSmall(r, request.Group, brief,
 		func(m *group.Machine, t *coord.Turn) {
 			commit(m, t, valid, coord.Once(t, func(done *kmsg.OffsetCommitResponse) {
 				next := 0
@@ -85,7 +85,8 @@ func (c *Coordinators) committable(r *codec.Request, request *kmsg.OffsetCommitR
 		asked, answer := &request.Topics[i], &response.Topics[i]
 		topic, code := c.offsetTopic(r, request.Version >= 10, asked.Topic, asked.TopicID, auth.OperationRead)
 		accepted := *asked
-		accepted.Partitions = nil
+		accepted.Partitions = make([]kmsg.OffsetCommitRequestTopicPartition, 0, len(asked.Partitions))
+		places = slices.Grow(places, len(asked.Partitions))
 		for j := range asked.Partitions {
 			place := &answer.Partitions[j].ErrorCode
 			*place = code

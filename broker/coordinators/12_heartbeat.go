@@ -27,7 +27,7 @@ func (c *Coordinators) heartbeat(r *codec.Request, request *kmsg.HeartbeatReques
 		r.Respond(heartbeatResponse(kerr.GroupAuthorizationFailed.Code))
 		return
 	}
-	c.groups.submit(request.Group,
+	c.submitSmall(r, request.Group, inAnyGroup,
 		func(m *group.Machine, t *coord.Turn) { r.Respond(heartbeatResponse(m.Heartbeat(t, request))) },
 		func(code int16) { r.Respond(heartbeatResponse(heartbeatCode(code))) })
 }

@@ -46,7 +46,8 @@ func (c *Coordinators) consumerGroupHeartbeat(r *codec.Request, request *kmsg.Co
 	visible := func(topic string) bool {
 		return c.authorizer.Authorize(session.Principal, session.RemoteHost, auth.OperationDescribe, auth.ResourceTopic, topic)
 	}
-	c.groups.submit(request.Group,
+	c.submitSmall(r, request.Group,
+		func(m *group.Machine, t *coord.Turn) bool { return m.IsBriefConsumerHeartbeat(t, request) },
 		func(m *group.Machine, t *coord.Turn) {
 			m.ConsumerHeartbeat(t, client, request, visible, coord.Once(t, func(response *kmsg.ConsumerGroupHeartbeatResponse) { r.Respond(response) }))
 		},

@@ -35,7 +35,8 @@ func (c *Coordinators) shareGroupHeartbeat(r *codec.Request, request *kmsg.Share
 		return
 	}
 	client := groupClient(r)
-	c.groups.submit(request.GroupID, func(m *group.Machine, t *coord.Turn) {
+	brief := func(m *group.Machine, t *coord.Turn) bool { return m.IsBriefShareHeartbeat(t, request) }
+	c.submitSmall(r, request.GroupID, brief, func(m *group.Machine, t *coord.Turn) {
 		m.ShareHeartbeat(t, client, request, coord.Once(t, func(response *kmsg.ShareGroupHeartbeatResponse) { r.Respond(response) }))
 	}, failed)
 }

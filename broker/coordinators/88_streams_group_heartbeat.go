@@ -42,9 +42,10 @@ func (c *Coordinators) streamsGroupHeartbeat(r *codec.Request, request *kmsg.Str
 	}
 	// The endpoints grow with the group, so the response's memory is reserved. A member whose response
 	// is refused asks again, as after a lost one.
-	c.submitRead(r, request.Group,
-		func(m *group.Machine, t *coord.Turn) { m.StreamsHeartbeat(t, client, request, coord.Once2(t, done)) },
-		func(code int16) { r.Respond(group.StreamsHeartbeatError(code, "")) })
+	run := func(m *group.Machine, t *coord.Turn) { m.StreamsHeartbeat(t, client, request, coord.Once2(t, done)) }
+	brief := func(m *group.Machine, t *coord.Turn) bool { return m.IsBriefStreamsHeartbeat(t, request) }
+	failed := func(code int16) { r.Respond(group.StreamsHeartbeatError(code, "")) }
+	c.submitSmall(r, request.Group, brief, reserving(r, run, failed), failed)
 }
 
 func (c *Coordinators) streamsConfig() group.StreamsConfig {

@@ -150,6 +150,24 @@ func (c *Coordinators) submitRead(r *codec.Request, groupID string, read func(*g
 	c.groups.submit(groupID, reserving(r, read, failed), failed)
 }
 
+// briefRequestBytes bounds a request that an event loop runs in the machine itself. An OffsetCommit
+// of this size has about 100 partitions.
+const briefRequestBytes = 2 << 10
+
+// submitSmall is submit for a request that is brief if it is small and brief agrees.
+func (c *Coordinators) submitSmall(
+	r *codec.Request, groupID string, brief func(*group.Machine, *coord.Turn) bool,
+	run func(*group.Machine, *coord.Turn), failed func(code int16),
+) {
+	if len(r.Body) > briefRequestBytes {
+		brief = nil
+	}
+	c.groups.submitBrief(groupID, brief, run, failed)
+}
+
+// inAnyGroup is for a request whose work does not depend on its group.
+func inAnyGroup(*group.Machine, *coord.Turn) bool { return true }
+
 // mayPark runs a request that may wait minutes for other clients. The machine copies and counts what
 // it keeps, so a request that waits gives back its frame and its reserved memory.
 func mayPark[R kmsg.Response](r *codec.Request, t *coord.Turn, handle func(done func(R))) {

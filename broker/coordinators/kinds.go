@@ -3,6 +3,7 @@ package coordinators
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -88,29 +89,36 @@ func (k *kind) partitionOf(key string) (txn.TopicPartition, bool) {
 // submit routes an event to the key's shard. failed is called instead of run, perhaps on another
 // goroutine, with the error code for the client.
 func (k coordinator[M]) submit(key string, run func(M, *coord.Turn), failed func(code int16)) {
+	k.submitBrief(key, nil, run, failed)
+}
+
+// submitBrief is submit with coord.Event.Brief.
+func (k coordinator[M]) submitBrief(
+	key string, brief func(M, *coord.Turn) bool, run func(M, *coord.Turn), failed func(code int16),
+) {
 	shard, ok := k.partitionOf(key)
 	if !ok {
 		failed(kerr.NotCoordinator.Code)
 		return
 	}
-	k.Submit(shard.Partition, coord.Event[M]{Key: key, Run: run, Refused: func(err error) { failed(k.errorCode(err)) }})
+	k.Submit(shard.Partition, coord.Event[M]{Key: key, Run: run, Brief: brief, Refused: func(err error) { failed(k.errorCode(err)) }})
 }
 
 // listShards joins the lists of all shards that are here. If one fails, done gets its code and no list.
 // A shard that has moved away is listed by its new coordinator.
 func listShards[M coord.Machine, T any](r *codec.Request, k coordinator[M], list func(M, *coord.Turn, func([]T, error)), done func([]T, int16)) {
-	var joined []T
+	var lists [][]T
 	var code int16
 	shards := k.Shards()
 	all := newGather(len(shards), func() {
 		if code != 0 {
-			joined = nil
+			lists = nil
 		}
-		done(joined, code)
+		done(slices.Concat(lists...), code)
 	})
 	part := func(items []T, err error) {
 		all.part(func() {
-			joined = append(joined, items...)
+			lists = append(lists, items)
 			if err != nil && !errors.Is(err, coord.ErrNotCoordinator) {
 				code = k.errorCode(err)
 			}

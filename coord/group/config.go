@@ -105,6 +105,10 @@ func (c *Config) assignmentIntervalMs(groupID string) int64 {
 	return int64(c.ofGroup(groupID, keyAssignmentInterval, c.ConsumerAssignmentIntervalMs, c.ConsumerAssignmentInterval))
 }
 
+func (c *Config) shareAssignmentIntervalMs(groupID string) int64 {
+	return int64(c.ofGroup(groupID, "share.assignment.interval.ms", c.Share.AssignmentIntervalMs, c.Share.AssignmentInterval))
+}
+
 // Client is who sent a request, as DescribeGroups shows it.
 type Client struct {
 	ID   string

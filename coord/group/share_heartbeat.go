@@ -193,8 +193,7 @@ func (s *shareGroup) assignable(image *meta.Image) assignor.Partitions {
 // advanceShare computes a target assignment if one is due, gives the member its target, and starts the
 // initialization of new partitions.
 func (m *Machine) advanceShare(t *coord.Turn, s *shareGroup, mem *shareMember, image *meta.Image, newEpoch bool) *refusal {
-	config := &m.config.Share
-	if s.assignmentDue(t, int64(m.config.ofGroup(s.id, "share.assignment.interval.ms", config.AssignmentIntervalMs, config.AssignmentInterval))) {
+	if s.assignmentDue(t, m.config.shareAssignmentIntervalMs(s.id)) {
 		if err := m.assignShare(t, s, image); err != nil {
 			return err
 		}
