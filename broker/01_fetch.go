@@ -54,7 +54,8 @@ const (
 // whatever max_bytes and partition max_bytes say; the others only when they fit.
 // Unlike Kafka a partition's records end with a whole batch, there are no
 // followers: a request with a replica id is answered 6 (NOT_LEADER_OR_FOLLOWER),
-// and memory or a quota may shorten the response (fetch_shorten.go).
+// and memory or a quota may shorten the response (fetch_shorten.go). The wait ends early if the
+// consumer has other partitions to read (fetch_wait.go).
 
 const fetchKey = 1
 
@@ -598,6 +599,7 @@ func (o *fetchOperation) releaseSlices() {
 // link makes the operation reachable by whoever can wake it. False: the
 // connection has gone, and so has the operation.
 func (o *fetchOperation) link() bool {
+	o.planWait()
 	if !connectionOf(o.request).fetches.Add(&o.parked) {
 		o.drop()
 		return false

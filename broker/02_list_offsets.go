@@ -74,6 +74,7 @@ func (b *Broker) handleListOffsets(request *codec.Request) {
 		request.Fail(err)
 		return
 	}
+	interruptFetches(request)
 	l := &listOffsets{broker: b, request: request, message: message}
 	l.withLost = l.asksLost()
 	l.whenVisible(b.guarded(request, l.run))
@@ -192,6 +193,7 @@ func (l *listOffsets) lookup(topic string, asked *kmsg.ListOffsetsRequestTopicPa
 		}
 	}
 	isolation := l.isolation()
+	defer l.noteUnread(state, answer)
 	switch asked.Timestamp {
 	case timestampLatest:
 		answer.Offset, answer.LeaderEpoch = served.VisibleEnd(log, isolation), log.Mirrored().RecordEpoch()

@@ -42,6 +42,7 @@ func (b *Broker) handleOffsetForLeaderEpoch(request *codec.Request) {
 		request.Fail(err)
 		return
 	}
+	interruptFetches(request)
 	if len(request.Body) <= offsetsInlineBytes {
 		if response := b.offsetsForLeaderEpochs(request, message, false); response != nil {
 			request.Respond(response)

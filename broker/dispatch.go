@@ -57,6 +57,7 @@ type connection struct {
 	observer *observer.Observer
 	// fetches are those that are parked; they end with the connection.
 	fetches purgatory.ConnectionList
+	unread  unreadPartition
 	// transactionalID of its last transactional produce.
 	transactionalID string
 	shareState      sharefetch.ConnState

@@ -148,11 +148,22 @@ func (r *Request) LeaveConnection() {
 
 // Close signals Cancelled to the requests, and refuses later ones.
 func (l *ConnectionList) Close() {
-	var woken *Request
 	l.mu.Lock()
 	l.closed = true
+	l.mu.Unlock()
+	l.signal(Cancelled, func(*Request) bool { return true })
+}
+
+// Interrupt signals Forced to the requests that are Interruptible.
+func (l *ConnectionList) Interrupt() {
+	l.signal(Forced, func(r *Request) bool { return r.Interruptible })
+}
+
+func (l *ConnectionList) signal(signals Signals, chosen func(*Request) bool) {
+	var woken *Request
+	l.mu.Lock()
 	for r := l.head; r != nil; r = r.next {
-		if r.Signal(Cancelled) {
+		if chosen(r) && r.Signal(signals) {
 			r.nextWoken = woken
 			woken = r
 		}

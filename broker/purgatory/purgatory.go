@@ -44,6 +44,8 @@ type Request struct {
 	// Continue is called when a signal of a list has found the request parked. It owns the request,
 	// and must not block.
 	Continue func()
+	// Interruptible lets ConnectionList.Interrupt end the wait. It is set before the request is linked.
+	Interruptible bool
 
 	// nextWoken links the requests that one goroutine has woken and not continued yet.
 	nextWoken *Request
@@ -63,7 +65,7 @@ const (
 	running = 1 << iota
 	// Dirty says that a partition has changed.
 	Dirty Signals = 1 << iota
-	// Forced asks for a response with what there is, at the deadline or the shutdown.
+	// Forced asks for a response with what there is, at the deadline, an interrupt or the shutdown.
 	Forced
 	// Cancelled says that the connection is closed.
 	Cancelled
