@@ -80,8 +80,7 @@ type clientPattern struct {
 	name, action         string
 	partitions           int32
 	records, recordBytes int
-	// leastRatio is the part of Kafka's rate that kaas without syncs must reach. It is low for
-	// reading, because librdkafka pauses for up to a second whenever its queue is full.
+	// leastRatio is the part of Kafka's rate that kaas without syncs must reach.
 	leastRatio float64
 }
 
@@ -91,9 +90,9 @@ var (
 		slowHandler,
 		{"commit-each", "commit", 8, 5_000, 200, 0.5},
 		{"exactly-once", "copy", 8, 30_000, 200, 0.5},
-		{"read-large", "read", 1, 1_000_000, 200, 0.2},
+		{"read-large", "read", 1, 1_000_000, 200, 0.7},
 		{"write-large", "write", 1, 300_000, 200, 0.5},
-		{"read-many", "read", 1000, 400_000, 200, 0.2},
+		{"read-many", "read", 1000, 400_000, 200, 0.7},
 		{"write-many", "write", 1000, 200_000, 200, 0.5},
 	}
 )
@@ -117,6 +116,41 @@ func (p clientPattern) prepare(t *testing.T, b *harness.Broker) {
 		client.Produce(t.Context(), record, written.Promise())
 	}
 	must(t, written.Err())
+}
+
+// A patternCell adds up the runs of one client on one broker.
+type patternCell struct {
+	clientResult
+	cpu time.Duration
+}
+
+// measure runs a client on the brokers in turn. A reader takes the whole backlog several times, and
+// its rate counts from its start: librdkafka pauses for a second whenever its queue is full, so a
+// shorter time would depend on where the pauses fall.
+func (p clientPattern) measure(t *testing.T, client patternClient, brokers []*harness.Broker) []patternCell {
+	job, runs := p.shortJob(), 1
+	if p.action == "read" {
+		job.limit, runs = time.Minute, 4
+	}
+	cells := make([]patternCell, len(brokers))
+	for range runs {
+		for i, b := range brokers {
+			cell, before := &cells[i], cpuTime(t, b)
+			result := client(t, b, job)
+			cell.cpu += cpuTime(t, b) - before
+			cell.records += result.records
+			cell.startup += result.startup / float64(runs)
+			cell.elapsed += result.elapsed
+			if p.action == "read" {
+				cell.elapsed += result.startup
+			}
+		}
+	}
+	return cells
+}
+
+func (p clientPattern) shortJob() clientJob {
+	return clientJob{p.action, p.name, p.records, 1500 * time.Millisecond}
 }
 
 // These clients fetch again only when the workers have finished a response. The number of busy
@@ -145,8 +179,7 @@ func TestBacklogKeepsAllWorkersBusy(t *testing.T) {
 
 // It compares rates, so it does not run in parallel with other tests.
 func TestClientPatternsAsKafka(t *testing.T) {
-	testutil.Nightly(t, "measures five clients in seven patterns on three brokers, for five minutes")
-	const limit = 1500 * time.Millisecond
+	testutil.Nightly(t, "measures five clients in seven patterns on three brokers, for ten minutes")
 	kafka, synced := startReference(t), startBroker(t)
 	unsynced := startBroker(t, "log.flush.interval.messages=9223372036854775807")
 	brokers := []*harness.Broker{kafka, unsynced, synced}
@@ -163,22 +196,18 @@ func TestClientPatternsAsKafka(t *testing.T) {
 	fmt.Fprintln(table, "| pattern\t| client\t| Kafka\t| kaas without syncs\t| kaas\t|")
 	for _, p := range clientPatterns {
 		t.Run(p.name, func(t *testing.T) {
-			job := clientJob{p.action, p.name, p.records, limit}
 			for _, b := range brokers {
 				p.prepare(t, b)
-				runFranzJob(t, b, job) // lets Kafka's JVM compile the path
+				runFranzJob(t, b, p.shortJob()) // lets Kafka's JVM compile the path
 			}
 			for name, client := range testutil.Sorted(clients) {
 				t.Run(name, func(t *testing.T) {
 					row := fmt.Sprintf("| %s\t| %s\t|", p.name, name)
 					rates := map[*harness.Broker]float64{}
-					for _, b := range brokers {
-						before := cpuTime(t, b)
-						result := client(t, b, job)
-						cpu := cpuTime(t, b) - before
-						rates[b] = result.rate()
+					for i, cell := range p.measure(t, client, brokers) {
+						rates[brokers[i]] = cell.rate()
 						row += fmt.Sprintf(" %.0f/s, %.0f ms, %.2f µs\t|",
-							result.rate(), 1e3*result.startup, 1e6*cpu.Seconds()/result.records)
+							cell.rate(), 1e3*cell.startup, 1e6*cell.cpu.Seconds()/cell.records)
 					}
 					t.Log(row)
 					fmt.Fprintln(table, row)
