@@ -77,6 +77,9 @@ func (h *headline) timeJob(o options, job jobs.Job, out io.Writer) (figures []fi
 	return figures, nil
 }
 
+// jobStepBytes is more than any step writes.
+const jobStepBytes = 512 << 20
+
 // runJob returns the CPU time and the elapsed time of each step. The CPU time includes what the
 // broker does after its last response, until it is idle.
 func (c *contender) runJob(ctx context.Context, job jobs.Job, size int) (readings []reading, err error) {
@@ -85,7 +88,7 @@ func (c *contender) runJob(ctx context.Context, job jobs.Job, size int) (reading
 		b.Metrics = func() (string, error) { return getPage(c.httpAddress, "/metrics") }
 	}
 	b.Time = func(step string, work func()) error {
-		if err := c.rest(); err != nil {
+		if err := errors.Join(c.rest(), c.memory.Warm(jobStepBytes)); err != nil {
 			return err
 		}
 		var took time.Duration
