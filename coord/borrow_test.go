@@ -3,11 +3,13 @@ package coord_test
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"kaas/coord"
+	"kaas/coord/coordtest"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -143,5 +145,39 @@ func TestBriefEventsKeepTheOrderOfEachSubmitter(t *testing.T) {
 		}
 		submitters.Wait()
 		synctest.Wait()
+	})
+}
+
+// confirmedLog is fenced, and always finds that it is still this broker's.
+type confirmedLog struct {
+	*coordtest.Log
+	checks atomic.Int32
+}
+
+func (l *confirmedLog) LeaderCheck() coord.LeaderCheck {
+	return func(done func(error)) {
+		l.checks.Add(1)
+		done(nil)
+	}
+}
+
+func TestBriefEventHasItsLeaderConfirmedAtOnce(t *testing.T) {
+	onFrozenShard(t, func(t *testing.T, s frozenShard) {
+		log := &confirmedLog{Log: coordtest.NewLog()}
+		s.Load(1, log)
+		defer s.Unload(1)
+		synctest.Wait()
+		var answered atomic.Bool
+		s.Submit(1, coord.Event[*words]{
+			Brief: always,
+			Run: func(_ *words, turn *coord.Turn) {
+				turn.ReplyAfter(0, func(err error) { answered.Store(err == nil) })
+			},
+			Refused: func(err error) { t.Error(err) },
+		})
+		synctest.Wait()
+		if !answered.Load() || log.checks.Load() != 1 {
+			t.Errorf("answered: %t, after %d checks", answered.Load(), log.checks.Load())
+		}
 	})
 }
