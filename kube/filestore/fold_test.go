@@ -111,9 +111,8 @@ func TestFoldedWritesEqualWholeOnes(t *testing.T) {
 				user.Metadata = *stored.Meta()
 				_, err = s.UpdateStatus(t.Context(), user)
 				testutil.Must(t, err)
-				// The library moves some comments, and which depends on what else it encodes.
 				got := read(t, path)
-				if strings.HasPrefix(name, "bare") && got != whole.Text || strings.Count(got, "#") < strings.Count(whole.Text, "#") {
+				if got != whole.Text {
 					t.Fatalf("step %d: got\n%s\nwant\n%s", step, got, whole.Text)
 				}
 				parsed, err := parseFile(got)

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 
 	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
@@ -236,7 +235,12 @@ func patchTo(object meta.Object, have map[string]any) (map[string]any, error) {
 	have, want = yamltext.TreeAt(have, "metadata"), yamltext.TreeAt(want, "metadata")
 	metadata := make(map[string]any)
 	for _, field := range []string{"labels", "annotations"} {
-		if diff := yamltext.DiffPatch(yamltext.TreeAt(have, field), yamltext.TreeAt(want, field)); len(diff) > 0 {
+		diff := yamltext.DiffPatch(yamltext.TreeAt(have, field), yamltext.TreeAt(want, field))
+		switch {
+		case len(diff) == 0:
+		case want[field] == nil:
+			metadata[field] = nil // leaves no empty mapping in the file
+		default:
 			metadata[field] = diff
 		}
 	}
@@ -248,7 +252,7 @@ func patchTo(object meta.Object, have map[string]any) (map[string]any, error) {
 
 // patched is the object after a merge patch; nil when that changes nothing.
 func patched(key resourceKey, before, patch map[string]any) (meta.Object, error) {
-	tree, ok := yamltext.MergePatch(cloneMappings(before), patch).(map[string]any)
+	tree, ok := yamltext.MergePatch(yamltext.CloneMappings(before), patch).(map[string]any)
 	if !ok {
 		return nil, fmt.Errorf("%s: %w", key, meta.ErrInvalid)
 	}
@@ -264,17 +268,6 @@ func patched(key resourceKey, before, patch map[string]any) (meta.Object, error)
 		next.Meta().Generation++
 	}
 	return next, nil
-}
-
-// cloneMappings copies what a merge patch may change. Lists are shared, since it replaces them whole.
-func cloneMappings(tree map[string]any) map[string]any {
-	clone := maps.Clone(tree)
-	for key, value := range tree {
-		if inner, ok := value.(map[string]any); ok {
-			clone[key] = cloneMappings(inner)
-		}
-	}
-	return clone
 }
 
 func (w *writer) prepareStatus(write *fileWrite) (*fileChange, meta.Object, error) {

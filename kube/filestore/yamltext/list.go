@@ -1,84 +1,94 @@
 package yamltext
 
 import (
-	"encoding/json"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 )
 
-// mergeList gives a list its new items. An item that was there keeps its text, with
-// comments, style and the order of keys; one of which a single field has changed keeps
-// that of the others.
-func mergeList(list *yaml.Node, items []any) error {
-	before := make([]listItem, len(list.Content))
-	byText := make(map[string][]int, len(list.Content))
-	for i, node := range list.Content {
-		before[i].node = node
-		if raw, err := nodeJSON(node); err == nil { // else it is written anew
-			before[i].raw = raw
-			byText[string(raw)] = append(byText[string(raw)], i)
-		}
-	}
-	if len(list.Content) == 0 {
-		list.Style &^= yaml.FlowStyle
-	}
-	list.Content = make([]*yaml.Node, len(items))
-	for i, item := range items {
-		raw, err := json.Marshal(item)
-		if err != nil {
-			return err
-		}
-		if same := byText[string(raw)]; len(same) > 0 {
-			list.Content[i], before[same[0]].kept = before[same[0]].node, true
-			byText[string(raw)] = same[1:]
-		}
-	}
-	left := slices.DeleteFunc(before, func(b listItem) bool { return b.kept })
-	for i, item := range items {
-		if list.Content[i] != nil {
-			continue
-		}
-		var err error
-		if list.Content[i], err = changedItem(&left, item); err != nil {
-			return err
-		}
-	}
-	if len(items) == 0 {
-		list.Style |= yaml.FlowStyle
-	}
-	return nil
-}
-
-type listItem struct {
-	node *yaml.Node
-	raw  []byte         // as JSON; nil: it can't be
-	tree map[string]any // of raw, once it was compared
-	kept bool
-}
-
 // mostCompared bounds what each changed item is compared with to find what it was before.
 const mostCompared = 100
 
-// changedItem is the node of an item that was not there as it is now: the first of
-// those left that differs in one field, changed, or a new one.
-func changedItem(left *[]listItem, item any) (*yaml.Node, error) {
-	if after, ok := item.(map[string]any); ok {
-		for i := range (*left)[:min(len(*left), mostCompared)] {
-			candidate := &(*left)[i]
-			if candidate.node.Kind != yaml.MappingNode || candidate.tree == nil && DecodeJSON(candidate.raw, &candidate.tree) != nil {
-				continue
-			}
-			if patch := DiffPatch(candidate.tree, after); len(patch) == 1 {
-				node := candidate.node
-				*left = slices.Delete(*left, i, i+1)
-				return node, mergeNode(node, patch)
-			}
+// planList gives a list its new items. An item that was there keeps its text, also if it moves. One
+// of which a single field has changed is edited where it stands.
+func (e *editor) planList(node *yaml.Node, have, want []any) *plan {
+	p := e.newPlan(node)
+	origins := e.originsOf(have, want)
+	for i := range p.entries {
+		p.entries[i].removed = true
+	}
+	unchanged := make([]bool, len(have))
+	for _, origin := range origins {
+		if origin >= 0 {
+			unchanged[origin] = true
 		}
 	}
-	raw, err := json.Marshal(item)
-	if err != nil {
-		return nil, err
+	next := 0 // the entries before it are decided
+	for i, origin := range origins {
+		if origin < 0 {
+			if origin = formerItem(have, unchanged, next, want[i]); origin >= 0 {
+				e.value(p.entries[origin].value, p.entries[origin].place, have[origin], want[i])
+			}
+		}
+		switch {
+		case origin < 0:
+			p.tail = append(p.tail, e.newEntry(p, "["+e.json(want[i])+"]"))
+		case origin < next:
+			p.entries[origin].moved = true
+			p.tail = append(p.tail, e.textOf(p.entries[origin]))
+		default:
+			p.entries[origin].removed, p.entries[origin].before = false, p.tail
+			p.tail, next = nil, origin+1
+		}
 	}
-	return nodeFromJSON(raw)
+	return p
+}
+
+// originsOf returns the position of each wanted item among the old ones, or -1. Of equal items it
+// prefers one that need not move.
+func (e *editor) originsOf(have, want []any) []int {
+	unused := make(map[string][]int, len(have))
+	for i, item := range have {
+		text := e.json(item)
+		unused[text] = append(unused[text], i)
+	}
+	origins, next := make([]int, len(want)), 0
+	for i, item := range want {
+		text := e.json(item)
+		same := unused[text]
+		if len(same) == 0 {
+			origins[i] = -1
+			continue
+		}
+		at, _ := slices.BinarySearch(same, next)
+		at %= len(same)
+		origins[i], next = same[at], max(next, same[at]+1)
+		unused[text] = slices.Delete(same, at, at+1)
+	}
+	return origins
+}
+
+// formerItem returns the position of an old item that differs from a new one in one field, or -1.
+// It looks from a position up to the next item that is unchanged.
+func formerItem(have []any, unchanged []bool, from int, item any) int {
+	after, ok := item.(map[string]any)
+	for i := from; ok && i < min(len(have), from+mostCompared) && !unchanged[i]; i++ {
+		if before, isMapping := have[i].(map[string]any); isMapping && len(DiffPatch(before, after)) == 1 {
+			return i
+		}
+	}
+	return -1
+}
+
+// textOf returns an item as newEntry would, but as its author wrote it.
+func (e *editor) textOf(item entry) string {
+	if item.inFlow {
+		return e.text[item.start:item.end]
+	}
+	lines := e.text[e.linesStart(item):e.linesEnd(item)]
+	if !strings.HasSuffix(lines, "\n") {
+		lines += e.newline
+	}
+	return lines
 }

@@ -167,9 +167,7 @@ func FirstWord(name string) string {
 	return name
 }
 
-// value returns a node as JSON values. Nothing in the result is shared.
-func (r *Reader) value(node *yaml.Node) (any, error) { return r.convert(node, 0, false) }
-
+// convert returns a node as JSON values. Nothing in the result is shared.
 func (r *Reader) convert(node *yaml.Node, depth int, aliased bool) (any, error) {
 	if depth > limits.YAMLDepth {
 		return nil, fmt.Errorf("YAML: line %d: nested more than %d levels deep, or an anchor contains itself", node.Line, limits.YAMLDepth)
@@ -314,13 +312,4 @@ func isAmbiguous(written string, value json.Number) bool {
 	}
 	n, err := strconv.ParseUint(value.String(), 10, 64)
 	return err == nil && (n > 7 || n > 1 && written[0] != '0') // 07 is 7 either way, and 1.000 may be a ratio
-}
-
-// nodeJSON is the JSON text of a node of a document that was read before.
-func nodeJSON(node *yaml.Node) (json.RawMessage, error) {
-	value, err := new(Reader).value(node)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(value)
 }

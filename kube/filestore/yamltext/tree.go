@@ -47,6 +47,17 @@ func MergePatch(target any, patch any) any {
 	return tree
 }
 
+// CloneMappings copies what a merge patch may change. Lists are shared, since it replaces them whole.
+func CloneMappings(tree map[string]any) map[string]any {
+	clone := maps.Clone(tree)
+	for key, value := range tree {
+		if inner, ok := value.(map[string]any); ok {
+			clone[key] = CloneMappings(inner)
+		}
+	}
+	return clone
+}
+
 // DiffPatch is the merge patch that turns one tree into the other.
 func DiffPatch(from, to map[string]any) map[string]any {
 	patch := make(map[string]any)
