@@ -25,13 +25,14 @@ type fileWrite struct {
 	key resourceKey
 	op  writeOp
 
-	object  meta.Object     // creation; change: it has the wanted spec, labels and annotations
-	text    string          // creation
-	version string          // change, status: the resourceVersion that must be current; "" is any
-	patch   map[string]any  // change without an object
-	status  json.RawMessage // status; change: nil keeps the status
-	uid     string          // deletion
-	cause   error           // failed
+	object  meta.Object      // creation; change: it has the wanted spec, labels and annotations
+	text    string           // creation
+	parsed  []parsedDocument // creation: see encodeNew
+	version string           // change, status: the resourceVersion that must be current; "" is any
+	patch   map[string]any   // change without an object
+	status  json.RawMessage  // status; change: nil keeps the status
+	uid     string           // deletion
+	cause   error            // failed
 
 	done   bool
 	result meta.Object

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"kaas/internal/limits"
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 )
 
@@ -110,19 +111,41 @@ func creation(object meta.Object) *fileWrite {
 	if !meta.IsResourceName(key.Name) || meta.NewObject(key.Kind) == nil {
 		return failedWrite(key, fmt.Errorf("%s: metadata.name must be an RFC 1123 subdomain: %w", key, meta.ErrInvalid))
 	}
-	text, err := EncodeDocument(object)
+	text, parsed, err := encodeNew(object)
 	if err != nil {
 		return failedWrite(key, fmt.Errorf("%s: %w", key, err))
 	}
 	if len(text) > limits.ResourceFileBytes {
 		return failedWrite(key, fmt.Errorf("%s: %d bytes are more than a resource file may have (%d): %w", key, len(text), limits.ResourceFileBytes, meta.ErrInvalid))
 	}
-	return &fileWrite{key: key, op: writeCreation, object: object, text: text}
+	return &fileWrite{key: key, op: writeCreation, object: object, text: text, parsed: parsed}
+}
+
+// encodeNew is EncodeDocument, and also returns what readManifest would make of the text. parsed is
+// empty if only the parser can tell: for a large manifest, and for one that it will refuse.
+func encodeNew(object meta.Object) (text string, parsed []parsedDocument, err error) {
+	raw, err := manifestJSON(object)
+	if err != nil {
+		return "", nil, err
+	}
+	if len(raw) < smallDocumentBytes && len(authorizationOf(object)) < foldedFromBytes {
+		var manifest parsedDocument
+		document, err := yamltext.DocumentFromJSON(raw)
+		if err == nil {
+			manifest, err = manifestIn(document)
+		}
+		if err == nil {
+			manifest.sum = segmentSum(document.Text)
+			return document.Text, []parsedDocument{manifest}, nil
+		}
+	}
+	text, err = yamltext.FromJSON(raw)
+	return text, nil, err
 }
 
 func (w *writer) prepareCreation(write *fileWrite) (*fileChange, meta.Object, error) {
-	if err := w.index.writable(); err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", write.key, err)
+	if w.unwritable != nil {
+		return nil, nil, fmt.Errorf("%s: %w", write.key, w.unwritable)
 	}
 	if w.catalog.current(write.key) != nil {
 		return nil, nil, fmt.Errorf("%s: %w", write.key, meta.ErrAlreadyExists)
@@ -130,12 +153,12 @@ func (w *writer) prepareCreation(write *fileWrite) (*fileChange, meta.Object, er
 	if err := w.index.checkNotWaiting(write.object); err != nil {
 		return nil, nil, err
 	}
-	object, text := write.object, write.text
+	object, text, parsed := write.object, write.text, write.parsed
 	if topic, ok := object.(*meta.KafkaTopic); ok && !topic.Status.TopicID.IsZero() && w.index.contested(topic) {
 		bare := topic.Copy()
 		bare.Status = meta.KafkaTopicStatus{}
 		var err error
-		if text, err = EncodeDocument(bare); err != nil {
+		if text, parsed, err = encodeNew(bare); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", write.key, err)
 		}
 		object = bare
@@ -145,7 +168,7 @@ func (w *writer) prepareCreation(write *fileWrite) (*fileChange, meta.Object, er
 		return nil, nil, unavailable(write.key, err)
 	}
 	w.batchName(object)
-	return &fileChange{path: path, text: text, event: meta.Added, object: object}, nil, nil
+	return &fileChange{path: path, text: text, parsed: parsed, event: meta.Added, object: object}, nil, nil
 }
 
 // contested says that a topic's name or id is not the resource's alone.

@@ -49,7 +49,7 @@ type fileChange struct {
 	event      meta.EventType
 	object     meta.Object
 
-	parsed    []parsedDocument // the documents that a draft has changed
+	parsed    []parsedDocument // the documents that need not be parsed again
 	documents []parsedDocument
 	written   *resourceFile
 	err       error

@@ -200,6 +200,14 @@ type manifest struct {
 
 // EncodeDocument returns a resource as the store writes it to a new file.
 func EncodeDocument(object meta.Object) (string, error) {
+	raw, err := manifestJSON(object)
+	if err != nil {
+		return "", err
+	}
+	return yamltext.FromJSON(raw)
+}
+
+func manifestJSON(object meta.Object) ([]byte, error) {
 	out := manifest{APIVersion: meta.APIVersion, Kind: object.ResourceKind(), Metadata: *object.Meta()}
 	if user, ok := object.(*meta.KafkaUser); ok && meta.IsStrimziAPIVersion(user.APIVersion) {
 		out.APIVersion = user.APIVersion // its ACLs on the cluster are read by Strimzi's rules
@@ -207,7 +215,7 @@ func EncodeDocument(object meta.Object) (string, error) {
 	out.Metadata.UID, out.Metadata.ResourceVersion, out.Metadata.Generation = "", "", 0
 	spec, status, err := encodeSpecStatus(object)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	out.Spec, out.Status = spec, status
 	whole := any(out)
@@ -216,11 +224,7 @@ func EncodeDocument(object meta.Object) (string, error) {
 		text.Metadata = out.Metadata
 		whole = text
 	}
-	raw, err := json.Marshal(whole)
-	if err != nil {
-		return "", err
-	}
-	return yamltext.FromJSON(raw)
+	return json.Marshal(whole)
 }
 
 // aclsPlaceholder stands for spec.authorization while the rest of a spec is encoded.

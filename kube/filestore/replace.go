@@ -22,13 +22,18 @@ import (
 // checked again. Network volumes get a plain rename, because they refuse or may ignore the flags of
 // renameat2. So do other file systems that refuse them.
 func replaceUnchanged(fsys vfs.FS, path string, known, staged *resourceFile) error {
-	if err := stillAsRead(fsys, path, known); err != nil {
-		return err
-	}
 	if vfs.IsOS(fsys) && !fsys.OnNetwork(filepath.Dir(path)) {
+		if known != nil { // for a new file, the rename itself checks
+			if err := stillAsRead(fsys, path, known); err != nil {
+				return err
+			}
+		}
 		if err := exchangeUnchanged(path, known, staged); !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
+	}
+	if err := stillAsRead(fsys, path, known); err != nil {
+		return err
 	}
 	return fsys.Rename(tempName(path), path)
 }

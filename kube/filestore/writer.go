@@ -24,6 +24,8 @@ type writer struct {
 	// refreshed are the files that the batch under way has read, each with the error that
 	// keeps it from being written, if any.
 	refreshed map[string]error
+	// unwritable is why that batch may write nothing, or nil.
+	unwritable error
 	// batchNames are the new resources of that batch.
 	batchNames []meta.Object
 }
@@ -35,6 +37,7 @@ func (w *writer) commit(writes []*fileWrite) {
 	var changes []*fileChange
 	keys := make(map[resourceKey]bool, len(writes))
 	w.refresh(writes)
+	w.unwritable = w.index.writable()
 	for _, write := range writes {
 		if keys[write.key] || w.disk.draftsAreFull(write.key) {
 			w.finish(pending, changes)
@@ -339,8 +342,8 @@ var errBrokenFile = errors.New("its file is broken")
 // writableResource returns the current object if a write to it may go on. The
 // batch has taken in what a user may have just done to the file.
 func (w *writer) writableResource(key resourceKey, version string) (meta.Object, error) {
-	if err := w.index.writable(); err != nil {
-		return nil, fmt.Errorf("%s: %w", key, err)
+	if w.unwritable != nil {
+		return nil, fmt.Errorf("%s: %w", key, w.unwritable)
 	}
 	if place := w.index.places[key]; place != nil && w.refreshed[place.path] != nil {
 		return nil, unavailable(key, w.refreshed[place.path])

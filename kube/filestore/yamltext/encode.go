@@ -10,12 +10,29 @@ import (
 
 // FromJSON returns a JSON text as a block-style document, in the same order.
 func FromJSON(raw []byte) (string, error) {
+	text, _, err := encodeJSON(raw)
+	return text, err
+}
+
+// DocumentFromJSON returns what Read makes of the result of FromJSON, without the cost of parsing it.
+// The document has no List, and the limits on its size are not checked. raw must be an object.
+func DocumentFromJSON(raw []byte) (Document, error) {
+	text, root, err := encodeJSON(raw)
+	if err != nil {
+		return Document{}, err
+	}
+	tree, err := new(Reader).mapping(root, 0, false)
+	return Document{text, tree, root}, err
+}
+
+func encodeJSON(raw []byte) (string, *yaml.Node, error) {
 	defer takeTurn(len(raw))()
 	node, err := nodeFromJSON(raw)
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
-	return encodeNode(node, 2)
+	text, err := encodeNode(node, 2)
+	return text, node, err
 }
 
 // nodeFromJSON builds block-style YAML nodes in the order of the JSON text.
@@ -37,11 +54,7 @@ func nodeOf(v *jsontree.Value) *yaml.Node {
 		node.Tag = "!!null"
 	case jsontree.Bool:
 		node.Tag = "!!bool"
-	case jsontree.Number:
-		node.Tag = "!!float"
-		if _, isInteger := v.Scalar().(int64); isInteger {
-			node.Tag = "!!int"
-		}
+	case jsontree.Number: // no tag: the library refuses to read 2^63 as a !!float
 	case jsontree.Array:
 		node.Kind, node.Tag = yaml.SequenceNode, "!!seq"
 	case jsontree.Object:
