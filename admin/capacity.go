@@ -95,8 +95,11 @@ func demandAfter(topic *meta.KafkaTopic, spec map[string]any) (capacity.Demand, 
 func patchedConfig(config, patch map[string]any) map[string]any {
 	next := make(map[string]any, len(config)+len(patch))
 	maps.Copy(next, config)
-	maps.Copy(next, patch)
-	maps.DeleteFunc(next, func(_ string, value any) bool { return value == nil })
+	for key, value := range patch {
+		if next[key] = value; value == nil {
+			delete(next, key)
+		}
+	}
 	return next
 }
 

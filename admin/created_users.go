@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -40,6 +41,12 @@ func (a *Admin) createUser(ctx context.Context, name string, change userChange) 
 	}
 	if err := checkUserName(name); err != nil {
 		return nil, err
+	}
+	if !a.RemoteStore && user.Spec.Authorization == "" {
+		// The reconciler would find no fault, so its status need not be a second write of the file.
+		// It still judges the user, and corrects the status if a Secret has the user's name.
+		user.Status.ObservedGeneration = 1
+		user.Status.Conditions = meta.StampConditions(time.Now(), 1, nil, meta.Reconciled())
 	}
 	stored, err := asResource[*meta.KafkaUser](a.Resources.Create(ctx, user))
 	if !errors.Is(err, meta.ErrAlreadyExists) {

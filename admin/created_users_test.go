@@ -146,3 +146,17 @@ func TestFiltersForResourceTypesOfKafkaOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestNewUserWithoutACLsIsWrittenOnce(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t, harnessOptions{overrides: kafkaModeWithACLs, quotas: true})
+	if got := h.alterQuotas(1, false, quotaChange("alice", map[string]float64{"producer_byte_rate": 1})); !equalCodes(got, 0) {
+		t.Fatal(got)
+	}
+	created, err := h.store.Get(t.Context(), meta.KindUser, "alice")
+	testutil.Must(t, err)
+	status := created.(*meta.KafkaUser).Status
+	if status.ObservedGeneration != 1 || len(status.Conditions) != 1 || status.Conditions[0].Status != "True" {
+		t.Errorf("the status is left to the reconciler: %+v", status)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"kaas/auth/quota"
 	"kaas/codec"
 	"kaas/internal/limits"
+	"kaas/internal/parallel"
 	"kaas/meta"
 )
 
@@ -129,10 +130,13 @@ func (w *quotaWriter) find(ctx context.Context, name string) (resource *meta.Kaf
 	return meta.ConfigFor(w.byName[name], name), err
 }
 
+// parallelQuotaPatches are in flight at a time. The file store makes a batch of the writes that wait.
+const parallelQuotaPatches = 16
+
 // attempt writes all deletions as one batch and all new resources as another. They then share the
 // sync of their directory, and come into force together.
 func (w *quotaWriter) attempt(ctx context.Context, edits []*quotaEdit) {
-	var deletions, creations []*quotaEdit
+	var deletions, creations, patches []*quotaEdit
 	for _, e := range edits {
 		var have map[string]float64
 		if have, e.err = w.read(ctx, e); e.err != nil {
@@ -146,8 +150,11 @@ func (w *quotaWriter) attempt(ctx context.Context, edits []*quotaEdit) {
 		case e.resource == nil:
 			creations = append(creations, e)
 		default:
-			e.err = w.patch(ctx, e)
+			patches = append(patches, e)
 		}
+	}
+	for i, err := range parallel.Map(len(patches), parallelQuotaPatches, func(i int) error { return w.patch(ctx, patches[i]) }) {
+		patches[i].err = err
 	}
 	w.deleteQuotas(ctx, deletions)
 	w.createQuotas(ctx, creations)
@@ -170,7 +177,14 @@ func (w *quotaWriter) read(ctx context.Context, e *quotaEdit) (have map[string]f
 }
 
 func (w *quotaWriter) patch(ctx context.Context, e *quotaEdit) error {
-	patch, err := configPatch(e.resource.Metadata.ResourceVersion, quotaConfigPatch(e.resource.Spec.Config, e.changes))
+	changes := quotaConfigPatch(e.resource.Spec.Config, e.changes)
+	next := e.resource.Copy()
+	next.Spec.Config = patchedConfig(next.Spec.Config, changes)
+	if w.giveStatus(next, next.Metadata.Generation+1) {
+		_, err := w.Resources.UpdateWithStatus(ctx, next)
+		return err
+	}
+	patch, err := configPatch(e.resource.Metadata.ResourceVersion, changes)
 	if err == nil {
 		_, err = w.Resources.Patch(ctx, meta.KindQuota, e.resource.Metadata.Name, patch)
 	}
@@ -203,24 +217,30 @@ func (w *quotaWriter) createQuotas(ctx context.Context, edits []*quotaEdit) {
 	}
 }
 
-// newQuota returns the resource for an entity that has none. A file gets the status that the
-// reconciler would give it, which saves a second write. The reconciler still judges it, and
-// corrects the status if another resource has taken the entity meanwhile.
+// newQuota returns the resource for an entity that has none.
 func (w *quotaWriter) newQuota(e *quotaEdit) *meta.KafkaConfig {
-	name := e.entity.String()
-	resource := meta.NewKafkaConfig(meta.KindQuota, name)
+	resource := meta.NewKafkaConfig(meta.KindQuota, e.entity.String())
 	resource.Spec.Config = make(map[string]any, len(e.want))
 	for key, value := range e.want {
 		resource.Spec.Config[key] = quotaNumber(value)
 	}
+	w.giveStatus(resource, 1)
+	return resource
+}
+
+// giveStatus sets the status that the reconciler would give a valid resource, which saves a second
+// write of its file. The reconciler still judges it, and corrects the status if another resource has
+// taken the entity meanwhile. An API server takes no status together with a spec.
+func (w *quotaWriter) giveStatus(resource *meta.KafkaConfig, generation int64) (given bool) {
 	values, err := resource.ConfigValues()
 	if err == nil {
-		_, _, err = quota.ParseConfig(name, values)
+		_, _, err = quota.ParseConfig(resource.KafkaName(), values)
 	}
-	if err == nil && !w.RemoteStore {
-		resource.Status = meta.AcceptedConfigStatus(values).Stamped(time.Now(), 1, nil)
+	if err != nil || w.RemoteStore || len(resource.Unresolved()) > 0 {
+		return false
 	}
-	return resource
+	resource.Status = meta.AcceptedConfigStatus(values).Stamped(time.Now(), generation, resource.Status.Conditions)
+	return true
 }
 
 // quotaConfigPatch returns a merge patch of spec.config in which keys keep their spelling.

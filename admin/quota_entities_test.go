@@ -74,12 +74,13 @@ func TestQuotasOfARequestAreOneBatchWithTheirStatus(t *testing.T) {
 		}
 		for _, object := range objects {
 			status := object.(*meta.KafkaConfig).Status
-			if status.Config["producer_byte_rate"] != "1000000" || status.Conditions[0].Status != "True" {
+			if status.Config["producer_byte_rate"] != fmt.Sprint(int(rate)) || status.Conditions[0].Status != "True" {
 				t.Errorf("status %+v", status)
 			}
 		}
 	}
 	alter(1e6, clients)
+	alter(2e6, clients)
 	alter(math.NaN(), 0)
 	if c, s, d := store.creations.Load(), store.statuses.Load(), store.deletions.Load(); c != 1 || s != 0 || d != 1 {
 		t.Errorf("%d batches of creations, %d of statuses and %d of deletions, want 1, 0 and 1", c, s, d)

@@ -59,16 +59,22 @@ func (f *follower) sync(ctx context.Context, objects []meta.Object) {
 	f.reconcile(ctx)
 }
 
-// apply reconciles once for resources that come or go together. What precedes an edit is reconciled
-// first, because it stays in force if the edit is refused.
+// apply reconciles once for resources that change together. An edit waits for the reconcile of
+// whatever may have put its resource in force, because that state stays if the edit is refused.
 func (f *follower) apply(ctx context.Context, events iter.Seq[meta.Event]) {
-	noted := false
+	noted, anyDeleted := map[string]bool{}, false
 	for event := range events {
-		if noted && event.Type == meta.Modified {
+		if event.Object == nil {
+			continue
+		}
+		name := event.Object.Meta().Name
+		if event.Type == meta.Modified && (noted[name] || anyDeleted) {
 			f.reconcile(ctx)
+			clear(noted)
+			anyDeleted = false
 		}
 		f.whole.note(event)
-		noted = true
+		noted[name], anyDeleted = true, anyDeleted || event.Type == meta.Deleted
 	}
 	f.reconcile(ctx)
 }

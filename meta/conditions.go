@@ -52,3 +52,8 @@ func LogReady(logger *slog.Logger, resource string, before, after []Condition) {
 		logger.Info("a resource is in effect again", "resource", resource)
 	}
 }
+
+// Reconciled returns the conditions of a resource that is in force as it is written.
+func Reconciled() []Condition {
+	return []Condition{{Type: ConditionReady, Status: "True", Reason: "Reconciled"}}
+}

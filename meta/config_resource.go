@@ -53,7 +53,7 @@ func AcceptedConfigStatus(values map[string]string) ConfigStatus {
 	if len(values) == 0 {
 		values = nil
 	}
-	return ConfigStatus{Config: values, Conditions: []Condition{{Type: ConditionReady, Status: "True", Reason: "Reconciled"}}}
+	return ConfigStatus{Config: values, Conditions: Reconciled()}
 }
 
 // Stamped returns the status for a generation of a resource that has the conditions before.
