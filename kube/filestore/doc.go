@@ -11,9 +11,9 @@
 // Store keeps one file per resource that the broker made, below its directory;
 // files of any *.yaml or *.yml name, at any depth and with several documents,
 // written by hand are resources too. Names that begin with a dot are skipped
-// (editors, .git). A user's text is kept: a write replaces the top-level blocks
-// that change (status; spec and metadata when an admin request changes them),
-// nothing else. What a hand edit may lose (uid, first seen, status with the topic
+// (editors, .git). A user's text is kept: a write replaces status, and the values
+// of spec and metadata that an admin request changes, nothing else.
+// What a hand edit may lose (uid, first seen, status with the topic
 // id) is also kept in <dir>/.kaas/journal. For a read-only file that is the only
 // place of its status (readonly.go).
 //
