@@ -205,8 +205,10 @@ func (a *Admin) quotaPatch(resource *meta.KafkaUser, changes map[string]*float64
 	switch next := quota.Merge(a.quotasOf(resource), changes); {
 	case len(next) > 0 && !isSpecQuotas(resource, next):
 		metadata["annotations"] = map[string]any{meta.QuotaOverrideAnnotation: auth.FormatQuotaOverride(next)}
-	case overridden && len(resource.Metadata.Annotations) == 1:
-		metadata["annotations"] = nil // leaves no empty mapping in the manifest
+	case overridden && len(resource.Metadata.Annotations) == 1 && !a.RemoteStore:
+		// This leaves no empty mapping in the file. An API server may have an annotation of kubectl
+		// that the store does not show.
+		metadata["annotations"] = nil
 	case overridden:
 		metadata["annotations"] = map[string]any{meta.QuotaOverrideAnnotation: nil}
 	}

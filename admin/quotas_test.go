@@ -367,3 +367,18 @@ func TestQuotaThatIsSetAndRemovedLeavesNoOverride(t *testing.T) {
 		}
 	}
 }
+
+func TestEndingAnOverrideKeepsAnnotationsThatTheStoreHides(t *testing.T) {
+	t.Parallel()
+	user := &meta.KafkaUser{}
+	user.Metadata.ResourceVersion = "7"
+	user.Metadata.Annotations = map[string]string{
+		meta.QuotaOverrideAnnotation: auth.FormatQuotaOverride(map[string]float64{"producer_byte_rate": 5}),
+	}
+	h := newHarness(t, harnessOptions{quotas: true, remote: true})
+	patch, err := h.admin.quotaPatch(user, map[string]*float64{"producer_byte_rate": nil})
+	const want = `{"metadata":{"annotations":{"kaas.io/quota-override":null},"resourceVersion":"7"}}`
+	if err != nil || string(patch) != want {
+		t.Errorf("got %s and %v, want %s", patch, err, want)
+	}
+}
