@@ -45,7 +45,7 @@ func jobsScenario(chosen ...jobs.Job) scenario {
 		return figures, nil
 	}
 	about := "everyday jobs beside Kafka, without syncs; jobs/NAME runs one: " + namesOf(chosen)
-	return scenario{goals.Jobs, about, 80 * len(chosen), 0, besideKafka(run, jobs.Settings...)}
+	return scenario{goals.Jobs, about, 50 * len(chosen), 0, besideKafka(run, jobs.Settings...)}
 }
 
 // timeJob runs a job at a tenth of its size, which also warms Kafka up, and then in full.

@@ -16,6 +16,7 @@ var PageParts = [][]string{
 		"mirror-catch-up", "mirror-cpu", "mirror-lag", "bucket-cuts", "bucket-read", "bucket-restore",
 	},
 	{Jobs},
+	{"cluster-topics", "own-takeover"},
 	{"readme-own/steady", "readme-own/batches"},
 	{"readme-own/wide", "own-producers", "share-perf"},
 	{"readme-cloud/steady", "readme-cloud/batches"},

@@ -130,6 +130,10 @@ var clusterTable = PageTable{Name: "cluster", Rows: []PageRow{
 		Figure: "SIGKILL of a broker with 2,000 partitions, detection"},
 	{Label: "time to fail over if the killed broker is the controller", Scenario: "cluster-failover",
 		Figure: "SIGKILL of the controller with 2,000 partitions, to an acknowledged produce on each"},
+	{Label: "time to take over 1,000 partitions that were getting 20,000 records/s, after the detection",
+		Scenario: "own-takeover", Figure: TakeoverTime},
+	{Label: "time to create 1,000 topics", Scenario: "cluster-topics", Figure: "time until served, 1,000 topics"},
+	{Label: "time to create 10,000 topics", Scenario: "cluster-topics", Figure: "time until served, 10,000 topics"},
 	{Label: "CPU use of three idle brokers", Scenario: "cluster-idle", Figure: "CPU of three idle brokers"},
 }}
 
