@@ -47,10 +47,13 @@ func TestSlowBrowsersDelayNobodyForLong(t *testing.T) {
 		if usage := c.Memory.Console.Usage(); usage.UsedBytes < 1<<20 || usage.UsedBytes > usage.LimitBytes/2 {
 			t.Errorf("the share is %+v", usage)
 		}
+		// A stalled client whose patience ends at an instant when nobody waits is looked at again a
+		// little later. A request that queued behind two of them would take twice the patience.
+		const once = transfer.Patience + transfer.Patience/4
 		for _, step := range []struct {
 			request string
 			within  time.Duration
-		}{{"GET / HTTP/1.1\r\nHost: kaas\r\n\r\n", 0}, {large, transfer.Patience}, {form, transfer.Patience}} {
+		}{{"GET / HTTP/1.1\r\nHost: kaas\r\n\r\n", 0}, {large, once}, {form, once}} {
 			began := time.Now()
 			status, _, err := pipehttp.Receive(server.Send(step.request))
 			if err != nil || status != http.StatusOK || time.Since(began) > step.within {
