@@ -21,11 +21,11 @@ var onlyKafka = []Rival{{"kafka", "Kafka", "better", false}}
 
 // The README concludes from the first of these tables.
 var (
-	cloudDiskTable = sustainedTable("cloud-disk", ReadmeCloud, syncedKafka, unsyncedKafka)
-	localDiskTable = sustainedTable("local-disk", ReadmeOwn, syncedKafka, shippedKafka)
+	cloudDiskTable = sustainedTable("cloud-disk", ReadmeCloud)
+	localDiskTable = sustainedTable("local-disk", ReadmeOwn)
 )
 
-func sustainedTable(name, scenario string, rivals ...Rival) PageTable {
+func sustainedTable(name, scenario string) PageTable {
 	const (
 		steady  = "5,000 records/s, 12 partitions"
 		wide    = "20,000 records/s, 1,000 partitions"
@@ -50,7 +50,7 @@ func sustainedTable(name, scenario string, rivals ...Rival) PageTable {
 	for i := range rows {
 		rows[i].Scenario = scenario
 	}
-	return PageTable{Name: name, Rivals: rivals, Rows: rows}
+	return PageTable{Name: name, Rivals: []Rival{syncedKafka, unsyncedKafka}, Rows: rows}
 }
 
 const (
