@@ -1,0 +1,13 @@
+package limits
+
+// Checks of records against their schemas.
+const (
+	// RecordCheckDepth is how deeply the values of a record may be nested in a topic with schema
+	// validation. Protobuf's libraries for Java and C++ read 100 levels, and Jackson 1,000.
+	RecordCheckDepth = 1_000
+	// RecordCheckSteps is the work that the check of any key or value may take. A step is about the
+	// visit of one field.
+	RecordCheckSteps = 20_000
+	// RecordCheckStepsPerByte is the work that each of its bytes adds to that.
+	RecordCheckStepsPerByte = 100
+)
