@@ -373,8 +373,23 @@ func (c *candidate) lookUp(withDeleted bool) (*state.Version, error) {
 	if err := c.parseText(false); err != nil {
 		return nil, err
 	}
-	if version, err := c.find(search{withDeleted: withDeleted}); version != nil || err != nil {
+	if version, err := c.findSentOrInherited(search{withDeleted: withDeleted}); version != nil || err != nil {
 		return version, err
 	}
-	return c.find(search{withDeleted: withDeleted, normalized: true})
+	return c.findSentOrInherited(search{withDeleted: withDeleted, normalized: true})
+}
+
+// findSentOrInherited also tries the metadata and rules that a registration would add. A producer
+// sends only the text, and must find the version that registering it has given.
+func (c *candidate) findSentOrInherited(how search) (*state.Version, error) {
+	if version, err := c.find(how); version != nil || err != nil {
+		return version, err
+	}
+	inheriting := *c
+	inheriting.inheritContract()
+	if inheriting.Content.Metadata == nil && inheriting.Content.RuleSet == nil {
+		return nil, nil
+	}
+	how.anyNumber = c.Content.Metadata.Property(versionProperty) == ""
+	return inheriting.find(how)
 }
