@@ -85,6 +85,8 @@ type RuleSet struct {
 	DomainRules    []Rule `json:"domainRules,omitempty"`
 	EncodingRules  []Rule `json:"encodingRules,omitempty"`
 	EnableAt       string `json:"enableAt,omitempty"`
+	// EnableOnlyAt is what the first releases of Confluent 8.2 call EnableAt.
+	EnableOnlyAt string `json:"enableOnlyAt,omitempty"`
 }
 
 // Rule is a condition or a transformation.
@@ -102,7 +104,7 @@ type Rule struct {
 	Disabled  bool       `json:"disabled"`
 }
 
-// The position of a kind or a mode is part of a GUID.
+// The position of a kind or a mode is part of the GUIDs of v0.6.0.
 var (
 	ruleKinds = [...]string{"TRANSFORM", "CONDITION"}
 	ruleModes = [...]string{"UPGRADE", "DOWNGRADE", "UPDOWN", "WRITE", "READ", "WRITEREAD"}
@@ -127,6 +129,7 @@ func MergeRuleSets(layers ...*RuleSet) *RuleSet {
 		merged.DomainRules = mergeRules(merged.DomainRules, layer.DomainRules)
 		merged.EncodingRules = mergeRules(merged.EncodingRules, layer.EncodingRules)
 		merged.EnableAt = cmp.Or(layer.EnableAt, merged.EnableAt)
+		merged.EnableOnlyAt = cmp.Or(layer.EnableOnlyAt, merged.EnableOnlyAt)
 	}
 	if len(merged.MigrationRules)+len(merged.DomainRules)+len(merged.EncodingRules) == 0 {
 		return nil

@@ -157,7 +157,8 @@ func (b *batch) schemaFor(context string, c Change) (*Schema, *Refusal) {
 				"Records and clients may still have that id. Use another id or context. To start again "+
 				"with an empty context, set the mode IMPORT with force=true.", *c.ID)
 		}
-		return newSchema(context, *c.ID, b.guidFor(content, sum), content, c.Identity), nil
+		// The GUID is that of the old registry only for the content as it was sent.
+		return newSchema(context, *c.ID, b.guidFor(*c.Content, sum), content, c.Identity), nil
 	}
 	if known := b.schemaWith(context, sum); known != nil {
 		return known, nil
@@ -187,9 +188,11 @@ func (b *batch) equalSchema(context string, c Change) (found *Schema) {
 // between the parts, and collisions of MD5 can be computed.
 func (b *batch) guidFor(content Content, sum Sum) uuid.UUID {
 	guid := content.guid()
-	for other := range b.SchemasWithGUID(guid) {
-		if other.sum != sum {
-			return uuid.UUID(sum[:len(guid)])
+	for _, one := range append(content.canonical().otherGUIDs(guid, sum), guid) {
+		for other := range b.SchemasWithGUID(one) {
+			if other.sum != sum {
+				return sum.guid()
+			}
 		}
 	}
 	return guid

@@ -11,7 +11,7 @@ import (
 const (
 	nodeBytes    = 96
 	versionBytes = 260
-	schemaBytes  = 520
+	schemaBytes  = 544
 	// entryBytes is one rule, reference, tag or property, once it is decoded.
 	entryBytes = 64
 )
@@ -173,6 +173,9 @@ func (e *Editor) index(s *Schema, sign int64) {
 		}
 	}
 	edit(&i.byGUID, string(s.GUID[:])+s.Context)
+	for _, guid := range s.otherGUIDs {
+		edit(&i.byGUID, string(guid[:])+s.Context)
+	}
 	edit(&i.byContent, contentKey(s.Context, string(s.sum[:])))
 	if s.identity != "" {
 		edit(&i.byContent, contentKey(s.Context, s.identity))

@@ -183,9 +183,18 @@ func (i *Image) usesIn(subject string, id int32) iter.Seq[*Version] {
 	return values(i.schemas.row(ContextOf(subject)).get(id).uses.row(subject).all())
 }
 
-// SchemasWithGUID yields the ids of one content, beginning with the default context.
+// SchemasWithGUID yields the ids of one content, beginning with the default context. Those that
+// have another GUID of their own, and that records may still name by this one, come last.
 func (i *Image) SchemasWithGUID(guid uuid.UUID) iter.Seq[*Schema] {
-	return i.byGUID.withPrefix(string(guid[:]))
+	return func(yield func(*Schema) bool) {
+		for _, isOwn := range [...]bool{true, false} {
+			for s := range i.byGUID.withPrefix(string(guid[:])) {
+				if (s.GUID == guid) == isOwn && !yield(s) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // schemaWith returns the highest id of a context that has this content, or nil.

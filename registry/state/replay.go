@@ -84,11 +84,11 @@ func (e *Editor) applySchema(offset int64, k anyKey, r Record) error {
 	if r.Value == nil {
 		return nil
 	}
-	value.Content = value.canonical()
+	content := value.canonical()
 	schema := e.image.Schema(context, *value.ID)
 	if schema == nil {
-		schema = newSchema(context, *value.ID, value.guid(), value.Content, value.Identity)
-	} else if !schema.means(value.Content) {
+		schema = newSchema(context, *value.ID, value.guid(), content, value.Identity)
+	} else if !schema.means(content) {
 		e.orphan(string(own), e.image.spellingsOf(string(own), true), schemaID{context, schema.ID})
 		return fmt.Errorf("version %d of subject %.200q has id %d, which belongs to another schema",
 			k.Version, k.Subject, schema.ID)

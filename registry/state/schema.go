@@ -3,12 +3,8 @@ package state
 import (
 	"bytes"
 	"cmp"
-	"crypto/md5" // GUIDs are defined by it. Ids rely on SHA-256.
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/json"
-	"maps"
-	"slices"
 	"sync/atomic"
 
 	"github.com/google/uuid"
@@ -57,49 +53,6 @@ func (c Content) Sum() (sum Sum) {
 	return sum
 }
 
-// guid is the MD5 that Confluent's clients know a schema by.
-func (c Content) guid() uuid.UUID {
-	data := []byte(c.Text)
-	add := func(texts ...string) {
-		for _, text := range texts {
-			data = append(data, text...)
-		}
-	}
-	addProperties := func(properties Properties) {
-		for _, name := range slices.Sorted(maps.Keys(properties)) {
-			add(name, properties[name])
-		}
-	}
-	for _, reference := range c.References {
-		add(reference.Name, reference.Subject)
-		data = binary.BigEndian.AppendUint32(data, uint32(reference.Version))
-	}
-	if m := c.Metadata; m != nil {
-		for _, path := range slices.Sorted(maps.Keys(m.Tags)) {
-			add(path)
-			add(m.Tags[path]...)
-		}
-		addProperties(m.Properties)
-		add(m.Sensitive...)
-	}
-	if s := c.RuleSet; s != nil {
-		for _, rule := range slices.Concat(s.MigrationRules, s.DomainRules, s.EncodingRules) {
-			add(rule.Name, rule.Doc)
-			data = append(data, byte(slices.Index(ruleKinds[:], rule.Kind)))
-			data = append(data, byte(slices.Index(ruleModes[:], rule.Mode)))
-			add(rule.Type)
-			add(rule.Tags...)
-			addProperties(rule.Params)
-			add(rule.Expr, rule.OnSuccess, rule.OnFailure)
-			data = append(data, 0)
-			if rule.Disabled {
-				data[len(data)-1] = 1
-			}
-		}
-	}
-	return md5.Sum(data)
-}
-
 // Schema is an id with its content. All versions that have the id share it. It is immutable.
 type Schema struct {
 	Context    string
@@ -114,6 +67,8 @@ type Schema struct {
 
 	sum      Sum
 	identity string
+	// otherGUIDs also find the schema. See guid.go.
+	otherGUIDs []uuid.UUID
 	// The text is kept only inside the JSON of a response, so that a lookup encodes nothing.
 	fields    []byte
 	textAt    int
@@ -128,6 +83,7 @@ func newSchema(context string, id int32, guid uuid.UUID, c Content, identity str
 		Context: context, ID: id, GUID: guid, Type: c.Type, References: c.References,
 		Metadata: c.Metadata, RuleSet: c.RuleSet, sum: c.Sum(), identity: identity, textBytes: len(c.Text),
 	}
+	s.otherGUIDs = c.otherGUIDs(guid, s.sum)
 	s.fields = Fields(guid, c)
 	// Quotes inside of strings are escaped, and the text is the last member.
 	const member = `,"schema":"`
