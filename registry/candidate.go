@@ -29,6 +29,8 @@ type Request struct {
 	// Normalize false leaves the choice to the subject's configuration.
 	Normalize bool
 	Sender    format.Sender
+	// Tags count only in a registration.
+	Tags TagChanges
 }
 
 // ErrMissingReference is wrapped by the error for a reference that is not registered yet.

@@ -187,6 +187,9 @@ func (w *worker) prepare(caller Caller, r Request) (*candidate, *state.Version, 
 		return nil, nil, err
 	}
 	known, err := c.findRegistered()
+	if err == nil {
+		err = c.checkTags(known)
+	}
 	return c, known, err
 }
 

@@ -195,6 +195,12 @@ func unquoted(value json.RawMessage) json.RawMessage {
 	return value
 }
 
+func isAbsent(value json.RawMessage) bool { return value == nil || string(value) == "null" }
+
+func isEmptyList(value json.RawMessage) bool {
+	return isAbsent(value) || value[0] == '[' && string(bytes.TrimSpace(value[1:])) == "]"
+}
+
 func decodeReferences(data []byte) (references []state.Reference, err error) {
 	var sent []struct {
 		Name    string `json:"name"`
@@ -218,6 +224,10 @@ func (c *call) schemaRequest() (r registry.Request, err error) {
 		References json.RawMessage `json:"references"`
 		Metadata   json.RawMessage `json:"metadata"`
 		RuleSet    json.RawMessage `json:"ruleSet"`
+
+		TagsToAdd     json.RawMessage `json:"schemaTagsToAdd"`
+		TagsToRemove  json.RawMessage `json:"schemaTagsToRemove"`
+		PropagateTags json.RawMessage `json:"propagateSchemaTags"`
 	}
 	if err := c.decodeBody(&body); err != nil {
 		return r, err
@@ -232,6 +242,10 @@ func (c *call) schemaRequest() (r registry.Request, err error) {
 	r.Sender = format.Sender{
 		Normalizes:   r.Normalize,
 		IsJavaScript: strings.HasPrefix(c.r.Header.Get("Confluent-Client-Version"), "javascript/"),
+	}
+	r.Tags.Edits = !isEmptyList(body.TagsToAdd) || !isEmptyList(body.TagsToRemove)
+	if err := decode("propagateSchemaTags", unquoted(body.PropagateTags), &r.Tags.Propagates); err != nil {
+		return r, err
 	}
 	if r.Content.References, err = decodeReferences(body.References); err != nil {
 		return r, err

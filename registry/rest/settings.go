@@ -22,6 +22,7 @@ type configRequest struct {
 	Alias              json.RawMessage `json:"alias,omitempty"`
 	Normalize          json.RawMessage `json:"normalize,omitempty"`
 	ValidateFields     json.RawMessage `json:"validateFields,omitempty"`
+	ValidateNames      json.RawMessage `json:"validateNames,omitempty"`
 	ValidateNewSchemas json.RawMessage `json:"validateNewSchemas,omitempty"`
 	ValidateRules      json.RawMessage `json:"validateRules,omitempty"`
 	Level              json.RawMessage `json:"compatibility,omitempty"`
@@ -37,12 +38,22 @@ type configRequest struct {
 
 // setConfig answers with the request, as clients expect.
 func (c *call) setConfig() error {
-	var request configRequest
-	if err := c.decodeBody(&request); err != nil {
+	var body struct {
+		configRequest
+		AliasForDeks        json.RawMessage `json:"aliasForDeks"`
+		ProvenanceAlgorithm json.RawMessage `json:"provenanceAlgorithm"`
+	}
+	if err := c.decodeBody(&body); err != nil {
 		return err
 	}
+	if !isAbsent(body.AliasForDeks) || !isAbsent(body.ProvenanceAlgorithm) {
+		return failure(state.CodeInvalidRequest,
+			"This registry does not support the settings aliasForDeks and provenanceAlgorithm.")
+	}
+	request := body.configRequest
 	for _, flag := range []*json.RawMessage{
-		&request.Normalize, &request.ValidateFields, &request.ValidateNewSchemas, &request.ValidateRules,
+		&request.Normalize, &request.ValidateFields, &request.ValidateNames, &request.ValidateNewSchemas,
+		&request.ValidateRules,
 	} {
 		*flag = unquoted(*flag)
 	}

@@ -23,6 +23,8 @@ type Config struct {
 	OverrideMetadata   *Metadata `json:"overrideMetadata,omitempty"`
 	DefaultRuleSet     *RuleSet  `json:"defaultRuleSet,omitempty"`
 	OverrideRuleSet    *RuleSet  `json:"overrideRuleSet,omitempty"`
+	// ValidateNames is what Confluent 8.1 calls ValidateNewSchemas. The settings in force have only the latter.
+	ValidateNames *bool `json:"validateNames,omitempty"`
 }
 
 // DefaultLevel applies where no level is set.
@@ -31,7 +33,7 @@ const DefaultLevel = "BACKWARD"
 func (c *Config) inherit(parent *Config) {
 	c.Normalize = cmp.Or(c.Normalize, parent.Normalize)
 	c.ValidateFields = cmp.Or(c.ValidateFields, parent.ValidateFields)
-	c.ValidateNewSchemas = cmp.Or(c.ValidateNewSchemas, parent.ValidateNewSchemas)
+	c.ValidateNewSchemas = cmp.Or(c.ValidateNewSchemas, parent.ValidateNewSchemas, parent.ValidateNames)
 	c.ValidateRules = cmp.Or(c.ValidateRules, parent.ValidateRules)
 	c.Level = cmp.Or(c.Level, parent.Level)
 	c.Policy = cmp.Or(c.Policy, parent.Policy)
@@ -47,6 +49,9 @@ type Patch map[string]json.RawMessage
 
 // Patched returns the configuration with the patch applied.
 func (c Config) Patched(patch Patch) (Config, *Refusal) {
+	if patch["validateNames"] != nil || patch["validateNewSchemas"] != nil {
+		c.ValidateNames, c.ValidateNewSchemas = nil, nil
+	}
 	var fields Patch
 	var patched Config
 	err := json.Unmarshal(encode(c), &fields)
