@@ -10,4 +10,7 @@ const (
 	RecordCheckSteps = 20_000
 	// RecordCheckStepsPerByte is the work that each of its bytes adds to that.
 	RecordCheckStepsPerByte = 100
+	// RecordEmptyValues is how many items and records without any bytes an Avro key or value may have,
+	// and each of its bytes adds one. A few bytes can stand for billions, and a consumer builds each.
+	RecordEmptyValues = 1 << 20
 )

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"kaas/internal/jsontree"
+	"kaas/registry/format/protocheck"
 )
 
 // protobufCodec has payloads that begin with the path of their message type in the file.
@@ -22,14 +23,14 @@ type protobufCodec struct {
 	file  protoreflect.FileDescriptor
 	types protobufTypes
 	// declaredEntries are the entry types of maps that the schema's text spells out.
-	declaredEntries map[protoreflect.FullName]bool
+	declaredEntries protocheck.DeclaredEntries
 	sizeBytes       int
 }
 
 func (c *protobufCodec) memoryBytes() int { return c.sizeBytes }
 
 func (c *protobufCodec) decode(payload []byte) (Decoded, error) {
-	path, payload, err := readIndex(payload)
+	path, payload, err := protocheck.ReadIndex(nil, payload)
 	if err != nil {
 		return Decoded{}, err
 	}

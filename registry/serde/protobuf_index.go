@@ -2,14 +2,11 @@ package serde
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
-
-	"kaas/internal/limits"
 )
 
 // A payload begins with the position of its message type at each level of nesting. Serializers
@@ -20,41 +17,10 @@ import (
 // numbering tells whether a message has a position.
 type numbering func(protoreflect.MessageDescriptor) bool
 
-func (c *protobufCodec) isDeclared(t protoreflect.MessageDescriptor) bool {
-	return !t.IsMapEntry() || c.declaredEntries[t.FullName()]
-}
-
-func readIndex(payload []byte) (path []int64, rest []byte, _ error) {
-	// An odd first byte would be a negative count. Early Python clients wrote without zigzag.
-	unsigned := len(payload) > 0 && payload[0]%2 == 1
-	next := func() int64 {
-		n, size := binary.Uvarint(payload)
-		if size <= 0 || !unsigned && n%2 == 1 {
-			return -1
-		}
-		payload = payload[size:]
-		if unsigned {
-			return int64(n)
-		}
-		return int64(n / 2)
-	}
-	count := next()
-	if count == 0 {
-		return []int64{0}, payload, nil
-	}
-	for range min(count, limits.ProtobufNesting) {
-		path = append(path, next())
-	}
-	if int64(len(path)) != count || slices.Min(path) < 0 {
-		return nil, nil, errors.New("the index of the Protobuf message type is malformed")
-	}
-	return path, payload, nil
-}
-
 // typesAt returns the types that a path can mean, Java's first.
 func (c *protobufCodec) typesAt(path []int64) (types []protoreflect.MessageDescriptor) {
 	for _, counts := range [...]numbering{
-		c.isDeclared,
+		c.declaredEntries.HasPosition,
 		func(protoreflect.MessageDescriptor) bool { return true },
 		func(t protoreflect.MessageDescriptor) bool { return !t.IsMapEntry() },
 	} {
@@ -107,7 +73,7 @@ func (c *protobufCodec) listTypes(types protoreflect.MessageDescriptors, parent 
 			all = append(all, indexedType{t, path})
 			all = append(all, c.listTypes(t.Messages(), path)...)
 		}
-		if c.isDeclared(t) {
+		if c.declaredEntries.HasPosition(t) {
 			position++
 		}
 	}

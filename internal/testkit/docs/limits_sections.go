@@ -32,7 +32,7 @@ var limitSections = []struct{ title, names string }{
 		SchemaNameBytes AvroValues AvroNesting AvroSteps ProtobufNodes ProtobufNesting JSONSchemaNesting
 		JSONSchemaValues JSONSchemaSubschemas JSONSchemaLinkWork JSONSchemaPathBytes JSONSchemaNumberDigits
 		JSONSchemaCheckSteps JSONSchemaCheckDepth`},
-	{"Schema validation", `RecordCheckDepth RecordCheckSteps RecordCheckStepsPerByte`},
+	{"Schema validation", `RecordCheckDepth RecordCheckSteps RecordCheckStepsPerByte RecordEmptyValues`},
 	{"Console", `ConsoleHistory ConsoleBatchBytes ConsoleValueBytes ConsoleKeyBytes ConsoleHeaders
 		ConsoleSchemaBytes ConsoleDifferenceLines ConsoleComparedLines`},
 	{"Commands", `ClientConnectTimeout ClientSecretBytes ClientDecodeBytes ClientMergeBytes SearchExpressionBytes

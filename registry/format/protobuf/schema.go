@@ -16,6 +16,7 @@ import (
 
 	"kaas/registry/format"
 	"kaas/registry/format/protobuf/protofile"
+	"kaas/registry/format/protocheck"
 )
 
 type schema struct {
@@ -23,6 +24,7 @@ type schema struct {
 	// descriptor is the FileDescriptorProto that clients load.
 	descriptor []byte
 	model      *model
+	checker    format.Checker
 	positionForms
 }
 
@@ -82,6 +84,7 @@ func parse(in format.Input) (*schema, error) {
 		}
 	}
 	s := &schema{text: in.Text, model: newModel(compiled.File)}
+	s.checker = protocheck.Compile(compiled.File, compiled.DeclaredEntries)
 	s.declaredEntries, s.wasDescriptor = compiled.DeclaredEntries, in.Text != sent
 	if s.identity, err = printFile(file, declared, s.declares); err != nil {
 		return nil, err
@@ -106,7 +109,7 @@ func (s *schema) LookupKey() string  { return s.normalized }
 
 func (s *schema) Bytes() int64 {
 	texts := len(s.text) + len(s.identity) + len(s.normalized)
-	return int64(texts + len(s.descriptor) + s.model.sizeBytes + s.positionForms.sizeBytes())
+	return int64(texts+len(s.descriptor)+s.model.sizeBytes+s.positionForms.sizeBytes()) + s.checker.Bytes()
 }
 
 func (s *schema) Fields() (names []string) {
