@@ -137,11 +137,10 @@ func (c *candidate) parseText(mayBeNew bool) error {
 	if err := c.memory.admitText(c.Content.Type, c.Content.Text); err != nil {
 		return err
 	}
-	strict := mayBeNew && c.ID == nil && (c.config.ValidateNewSchemas == nil || *c.config.ValidateNewSchemas)
-	err := c.parseAs(c.Content.Text, strict)
-	if strict && err != nil && !isRetriable(err) && !errors.Is(err, format.ErrTooComplex) &&
-		c.image.Subject(c.Subject).Exists(false) {
-		c.notNew = err
+	var err error
+	if mayBeNew && c.ID == nil && (c.config.ValidateNewSchemas == nil || *c.config.ValidateNewSchemas) {
+		err = c.parseNew()
+	} else {
 		err = c.parseAs(c.Content.Text, false)
 	}
 	if err != nil {
@@ -163,10 +162,14 @@ func (c *candidate) parseText(mayBeNew bool) error {
 }
 
 // parseAs replaces the parsed schema.
-func (c *candidate) parseAs(text string, isNew bool) (err error) {
+func (c *candidate) parseAs(text string, isNew bool) error {
+	return c.parseInput(format.Input{Text: text, New: isNew})
+}
+
+func (c *candidate) parseInput(in format.Input) (err error) {
 	c.drop(c.parsed)
 	c.parsed = nil
-	c.parsed, err = c.parseSent(c.Content.Type, text, c.closure, isNew)
+	c.parsed, err = c.parseSent(c.Content.Type, in, c.closure)
 	return err
 }
 

@@ -45,15 +45,15 @@ func (w *worker) drop(e *entry) {
 }
 
 // parseSent takes no place if the cache has the text.
-func (w *worker) parseSent(t format.Type, text string, closure []state.Resolved, isNew bool) (*entry, error) {
-	key := keyOf(sha256.Sum256(fmt.Appendf(nil, "%q %t %s", t, isNew, text)), closure)
+func (w *worker) parseSent(t format.Type, in format.Input, closure []state.Resolved) (*entry, error) {
+	key := keyOf(sha256.Sum256(fmt.Appendf(nil, "%q %t %t %s", t, in.New, in.AnyNames, in.Text)), closure)
 	if e := w.use(w.cache.get(key)); e != nil {
 		return e, nil
 	}
-	if err := w.step(parsingBytes(t, int64(len(text))+closureBytes(closure))); err != nil {
+	if err := w.step(parsingBytes(t, int64(len(in.Text))+closureBytes(closure))); err != nil {
 		return nil, err
 	}
-	return w.parse(&entry{key: key}, t, format.Input{Text: text, New: isNew}, closure)
+	return w.parse(&entry{key: key}, t, in, closure)
 }
 
 // parseStored returns with a place that suits the schema.

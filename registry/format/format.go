@@ -34,6 +34,8 @@ type Input struct {
 	// New asks for valid names and defaults. A stored schema may come from a less strict registry,
 	// and must stay readable.
 	New bool
+	// AnyNames exempts the names from New, such as the shop-db.public that a connector makes.
+	AnyNames bool
 	// Imports is nil, or what the format has made of the same References. It changes no result.
 	Imports Imports
 }

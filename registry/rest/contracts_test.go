@@ -2,6 +2,7 @@ package rest_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -105,4 +106,53 @@ func TestSettingsAreKeptOrRefused(t *testing.T) {
 		POST /subjects/t/versions ` + invalid + ` => !42201
 		POST /subjects/r/versions {"schema":$A,"ruleSet":{"enableOnlyAt":"CLIENT","domainRules":[{"name":"r","type":"CEL"}]}} => {"ruleSet":{"enableOnlyAt":"CLIENT"}}
 	`)
+}
+
+func TestNamesThatConnectorsMake(t *testing.T) {
+	const avro = `{"type":"record","name":"Row","namespace":"shop-db.2025","fields":[%s]}`
+	const proto = `syntax = "proto3"; package shop-db.2025; message Row { %s }`
+	for schemaType, row := range map[string]struct{ text, first, added, breaks, invalid string }{
+		"AVRO": {avro, `{"name":"a","type":"int"}`, `,{"name":"b","type":"int","default":0}`,
+			`{"name":"a","type":"string"}`, `,{"name":"b","type":"int","default":"x"}`},
+		"PROTOBUF": {proto, "int32 a = 1;", "int32 b = 2;", "string a = 1;", "int32 b = 1;"},
+	} {
+		body := func(fields string) string {
+			return fmt.Sprintf(`{"schemaType":%q,"schema":%q}`, schemaType, fmt.Sprintf(row.text, fields))
+		}
+		first, second := body(row.first), body(row.first+row.added)
+		newRegistry(t).run(`
+			POST /subjects/s/versions ` + first + ` => !42201 shop-db
+			POST /subjects/s/versions ` + first + ` => !42201 validateNewSchemas
+			POST /compatibility/subjects/s/versions ` + first + ` => !42201 validateNewSchemas
+			PUT /config/s {"validateNewSchemas":false} => {}
+			POST /subjects/s/versions ` + first + ` => {"id":1}
+			DELETE /config/s => {}
+			restart
+			POST /subjects/s/versions?normalize=true ` + first + ` => {"subject":"s"}
+			POST /subjects/s?normalize=true ` + first + ` => {"subject":"s"}
+			GET /schemas/ids/1?format=serialized => {"id":1}
+
+			# The subject has such names now, and all other rules still hold.
+			POST /compatibility/subjects/s/versions/latest ` + second + ` => {"is_compatible":true}
+			POST /subjects/s/versions ` + body(row.breaks) + ` => !409
+			POST /subjects/s/versions ` + body(row.first+row.invalid) + ` => !42201
+			POST /subjects/s/versions ` + second + ` => {"subject":"s"}
+
+			PUT /config/valid {"compatibility":"NONE"} => {}
+			POST /subjects/valid/versions ` + strings.Replace(first, "shop-db.2025", "shop", 1) + ` => {"version":1}
+			POST /subjects/valid/versions ` + first + ` => !42201 validateNewSchemas
+		`)
+	}
+}
+
+func TestOnlyARefusalThatTheSettingLiftsNamesIt(t *testing.T) {
+	for text, names := range map[string]bool{
+		`{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":null}]}`: true,
+		`{"type":"record","name":"a-b","fields":[{"name":"a","type":"unknown"}]}`:          false,
+	} {
+		response := newRegistry(t).send("POST", "/subjects/s/versions", fmt.Sprintf(`{"schema":%q}`, text))
+		if response.Code != 422 || strings.Contains(response.Body.String(), "validateNewSchemas") != names {
+			t.Errorf("%s gives %d %s", text, response.Code, response.Body)
+		}
+	}
 }

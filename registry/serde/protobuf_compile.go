@@ -8,7 +8,8 @@ import (
 )
 
 func compileProtobuf(b *bundle) (codec, error) {
-	compiled, err := protofile.Compile(format.Input{Text: b.root.Schema, References: b.references, New: true})
+	in := format.Input{Text: b.root.Schema, References: b.references, New: true, AnyNames: true}
+	compiled, err := protofile.Compile(in)
 	if err != nil {
 		return nil, err
 	}

@@ -62,6 +62,8 @@ func (c *checker) reconcile(ctx context.Context, resources []resource) error {
 		case ready.Status != "True":
 			c.add(r.file, r.locate(ready.Message), severityError, message)
 			continue // the message covers the note's fields
+		case r.object.ResourceKind() == meta.KindSchema && ready.Message != "":
+			c.add(r.file, r.locate(ready.Message), severityWarning, nameOf(r.object)+": "+ready.Message)
 		}
 		c.addNote(r)
 	}

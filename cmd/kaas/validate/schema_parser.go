@@ -2,6 +2,8 @@ package validate
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"kaas/registry"
 	"kaas/registry/check"
@@ -17,10 +19,19 @@ func (schemaParser) ApplyManifest(_ context.Context, m registry.Manifest) (regis
 	if len(m.References) > 0 {
 		return registry.Registered{}, nil
 	}
-	if _, err := check.Parse(m.Type, format.Input{Text: m.Schema, New: true}); err != nil {
+	var result registry.Registered
+	in := format.Input{Text: m.Schema, New: true}
+	_, err := check.Parse(m.Type, in)
+	if _, isName := errors.AsType[*format.NameError](err); isName {
+		result.Warnings = []string{fmt.Sprintf("spec.schema: %v. A registry takes it only with "+
+			"validateNewSchemas=false, or if the subject has such names already.", err)}
+		in.AnyNames = true
+		_, err = check.Parse(m.Type, in)
+	}
+	if err != nil {
 		return registry.Registered{}, &registry.Error{Code: state.CodeInvalidSchema, Message: "spec.schema: " + err.Error()}
 	}
-	return registry.Registered{}, nil
+	return result, nil
 }
 
 func (schemaParser) Revision(string) any { return nil }

@@ -14,6 +14,7 @@ func TestSchemaManifests(t *testing.T) {
 	for manifests, want := range map[string]string{
 		schema("a", text): "",
 		schema("a", `{schema: '"x.B"', references: [{name: x.B, subject: b}]}`): "",
+		schema("a", `schema: '{"type":"fixed","name":"a-b","size":1}'`):         "warning: KafkaSchema a: spec.schema: ",
 		schema("a", `schema: '"strin"'`):                                        "(InvalidSchema)",
 		schema("a", `schema: {type: string}`):                                   "spec.schema is",
 		schema("a", "{type: avro, "+text+"}"):                                   "write AVRO, PROTOBUF or JSON",

@@ -11,6 +11,8 @@ import (
 
 	"kaas/registry"
 	"kaas/registry/check"
+	"kaas/registry/format"
+	"kaas/registry/state"
 )
 
 // Baseline is the directory of manifests before a change.
@@ -28,7 +30,8 @@ const oldVersion = 1
 // comparison is a check against a baseline.
 type comparison struct {
 	*Schemas
-	old map[string]schemaManifest
+	defaults state.Config
+	old      map[string]schemaManifest
 	// unusable says why an old manifest is not in the registry.
 	unusable map[string]error
 	// highestPin has the highest version by which an old manifest refers to a subject.
@@ -50,11 +53,12 @@ func (s *Schemas) CompareWithDirectory(ctx context.Context, b Baseline) error {
 	if err != nil {
 		return fmt.Errorf("--against: %w", err)
 	}
-	if err := s.registry.setDefaults(level, policy); err != nil {
+	defaults := state.Config{Level: string(level), Policy: string(policy)}
+	if err := s.registry.setDefaults(defaults); err != nil {
 		return err
 	}
 	c := &comparison{
-		Schemas: s, old: map[string]schemaManifest{}, unusable: map[string]error{},
+		Schemas: s, defaults: defaults, old: map[string]schemaManifest{}, unusable: map[string]error{},
 		highestPin: map[string]int32{}, changed: map[string]bool{},
 	}
 	for _, m := range old.manifests {
@@ -106,7 +110,22 @@ func (c *comparison) applyOld(ctx context.Context, m schemaManifest, defaultLeve
 	for _, to := range m.References {
 		c.highestPin[m.target(to)] = max(c.highestPin[m.target(to)], to.Version)
 	}
-	_, c.unusable[m.Subject] = c.registry.apply(ctx, withoutPins(m.Manifest))
+	_, err := c.registry.apply(ctx, withoutPins(m.Manifest))
+	if _, isName := errors.AsType[*format.NameError](err); isName {
+		err = c.applyWithAnyNames(ctx, withoutPins(m.Manifest))
+	}
+	c.unusable[m.Subject] = err
+}
+
+// applyWithAnyNames is for an old manifest, whose subject may have the invalid names already.
+func (c *comparison) applyWithAnyNames(ctx context.Context, m registry.Manifest) error {
+	lax := c.defaults
+	lax.ValidateNewSchemas = new(false)
+	if err := c.registry.setDefaults(lax); err != nil {
+		return err
+	}
+	_, err := c.registry.apply(ctx, m)
+	return cmp.Or(c.registry.setDefaults(c.defaults), err)
 }
 
 func withoutPins(m registry.Manifest) registry.Manifest {

@@ -179,7 +179,6 @@ func (r *memoryRegistry) write(entries ...logEntry) error {
 	return r.append(records)
 }
 
-func (r *memoryRegistry) setDefaults(level check.Level, policy check.Policy) error {
-	config := state.Config{Level: string(level), Policy: string(policy)}
+func (r *memoryRegistry) setDefaults(config state.Config) error {
 	return r.write(logEntry{logKey{Type: "CONFIG"}, config})
 }

@@ -238,3 +238,19 @@ func TestSchemaCheckDoesNotPassByAccident(t *testing.T) {
 		has(t, fmt.Sprint("status ", status), outcome(t, dir, online(t, answer)), "nothing was checked", "!passes")
 	}
 }
+
+func TestAManifestKeepsItsInvalidNamesOffline(t *testing.T) {
+	t.Parallel()
+	rows := func(name, fields string) string {
+		return manifest("KafkaSchema", name, "  type: PROTOBUF\n  schema: |\n"+
+			"    syntax = \"proto3\"; package shop-db.public; message Row { "+fields+" }")
+	}
+	before := offline(t, Baseline{Dir: directoryWith(t, rows("old", "int32 a = 1;"))})
+	for after, want := range map[string][]string{
+		rows("old", "int32 a = 1; int32 b = 2;"):      {"new versions: 1", "passes"},
+		rows("old", "string a = 1;"):                  {"incompatible", "fails"},
+		rows("old", "int32 a = 1;") + rows("new", ""): {"subject new: ", "validateNewSchemas", "fails"},
+	} {
+		has(t, after, outcome(t, directoryWith(t, after), before), want...)
+	}
+}

@@ -56,6 +56,7 @@ func Parse(in format.Input) (_ format.Schema, err error) {
 	references := in.Imports.(*imports)
 	s.imported = references.names
 	parser := references.parser.Clone()
+	parser.AnyNames = in.AnyNames
 	parse := parser.Parse
 	if in.New {
 		parse = parser.ParseStrict

@@ -16,6 +16,9 @@ import (
 // Parser reads a schema after those that it refers to, and keeps their named types. The zero value
 // is ready. After an error it must not be used again.
 type Parser struct {
+	// AnyNames lets ParseStrict accept invalid names.
+	AnyNames bool
+
 	defined map[Name]*Type
 	texts   int
 	values  int
@@ -224,6 +227,9 @@ func (p *textParser) fill(t *Type, attributes []*jsontree.Value) error {
 		err = t.setSymbols(attributes)
 	default:
 		err = p.setFields(t, attributes)
+	}
+	if err == nil && p.strict && !p.AnyNames {
+		err = checkNames(t)
 	}
 	if err == nil && p.strict {
 		err = checkDefinition(t, attributes)

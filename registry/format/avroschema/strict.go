@@ -10,6 +10,7 @@ import (
 
 	"kaas/internal/jsontree"
 	"kaas/internal/limits"
+	"kaas/registry/format"
 )
 
 // checkName follows Java, which also takes letters and digits beyond ASCII.
@@ -20,12 +21,12 @@ func checkName(what, name string) error {
 		valid = valid && c <= 0xffff && (c == '_' || unicode.IsLetter(c) || i > 0 && unicode.IsDigit(c))
 	}
 	if !valid {
-		return fmt.Errorf("the %s %.200q is not valid; use letters, digits and _, and no digit first", what, name)
+		return &format.NameError{What: what, Name: name}
 	}
 	return nil
 }
 
-func checkDefinition(t *Type, attributes []*jsontree.Value) error {
+func checkNames(t *Type) error {
 	if err := checkName("name", t.Name.Simple); err != nil {
 		return err
 	}
@@ -35,13 +36,23 @@ func checkDefinition(t *Type, attributes []*jsontree.Value) error {
 				return err
 			}
 		}
-	} else if kind, ok := KindNamed(t.Name.Simple); ok && kind.IsPrimitive() {
-		return errors.New("a primitive type has this name")
 	}
 	for _, field := range t.Fields {
 		if err := checkName("field name", field.Name); err != nil {
 			return err
 		}
+	}
+	for _, symbol := range t.Symbols {
+		if err := checkName("symbol", symbol); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkDefinition(t *Type, attributes []*jsontree.Value) error {
+	if kind, ok := KindNamed(t.Name.Simple); ok && kind.IsPrimitive() && t.Name.Namespace == "" {
+		return errors.New("a primitive type has this name")
 	}
 	if t.Kind == Fixed && !isInteger(jsontree.Find(attributes, "size"), 32) {
 		return errSize
@@ -51,9 +62,6 @@ func checkDefinition(t *Type, attributes []*jsontree.Value) error {
 
 func checkSymbols(enum *Named) error {
 	for i, symbol := range enum.Symbols {
-		if err := checkName("symbol", symbol); err != nil {
-			return err
-		}
 		if enum.Positions[symbol] != i {
 			return fmt.Errorf("it has the symbol %.200q twice", symbol)
 		}

@@ -104,7 +104,7 @@ func (p *printer) close() {
 }
 
 func (p *printer) name(name string) string {
-	if !protoreflect.Name(name).IsValid() {
+	if !protofile.IsName(name) {
 		p.fail(fmt.Errorf("the descriptor has the invalid name %.200q", name))
 	}
 	return name
@@ -114,8 +114,10 @@ func (p *printer) typeName(name string) string {
 	if len(name) > limits.SchemaNameBytes+len(".") {
 		p.fail(protofile.ErrLongName)
 	}
-	if !protoreflect.FullName(strings.TrimPrefix(name, ".")).IsValid() {
-		p.fail(fmt.Errorf("the descriptor has the invalid name %.200q", name))
+	for part := range strings.SplitSeq(strings.TrimPrefix(name, "."), ".") {
+		if !protofile.IsName(part) {
+			p.fail(fmt.Errorf("the descriptor has the invalid name %.200q", name))
+		}
 	}
 	return name
 }

@@ -43,6 +43,8 @@ type Result struct {
 
 	// files has File and all its imports, each after those that it needs.
 	files []protoreflect.FileDescriptor
+	// hasLaxNames is true if one of them has.
+	hasLaxNames bool
 }
 
 type compiler struct {
@@ -53,6 +55,8 @@ type compiler struct {
 	linked  map[string]linker.File
 	symbols linker.Symbols
 	strict  bool
+	// anyNames exempts the names from strict.
+	anyNames bool
 	// shared is empty unless the references are linked already.
 	shared Imports
 	// These are sums over all files.
@@ -88,6 +92,7 @@ func newCompiler(in format.Input) *compiler {
 		linked: map[string]linker.File{},
 		strict: in.New,
 	}
+	c.anyNames = in.AnyNames
 	c.DeclaredEntries = map[protoreflect.FullName]bool{}
 	for _, r := range in.References {
 		c.texts[r.Name] = r.Text
@@ -114,6 +119,9 @@ func (c *compiler) compile(text string) (*Result, error) {
 	result := c.Result // a copy, so that the syntax trees are freed
 	result.File = root.(linker.Result)
 	result.SizeBytes = c.sizeBytes()
+	for _, file := range c.parsed {
+		result.hasLaxNames = result.hasLaxNames || file.hasLaxNames
+	}
 	return &result, nil
 }
 
@@ -169,6 +177,11 @@ func (c *compiler) linkText(name string) (linker.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if strict && !c.anyNames && c.parsed[name].hasLaxNames {
+		if err := checkNames(parsed.FileDescriptorProto()); err != nil {
+			return nil, err
+		}
+	}
 	written := takeOptions(parsed.FileDescriptorProto())
 	if name == RootName {
 		c.Options = written
@@ -205,12 +218,17 @@ func (c *compiler) linkText(name string) (linker.Result, error) {
 // fast. The runtime refuses some files that Compile accepts. Then the result has the other files, and
 // the error is that of the first.
 func (r *Result) Runtime() (*protoregistry.Files, error) {
-	files := new(protoregistry.Files)
+	files, checked := new(protoregistry.Files), new(protoregistry.Files)
 	var first error
 	for _, file := range r.files {
 		var err error
-		if compiled, ok := file.(linker.Result); ok {
+		switch compiled, isCompiled := file.(linker.Result); {
+		case isCompiled && r.hasLaxNames:
+			file, err = newLaxFile(compiled.FileDescriptorProto(), files, checked)
+		case isCompiled:
 			file, err = protodesc.NewFile(compiled.FileDescriptorProto(), files)
+		case r.hasLaxNames:
+			err = checked.RegisterFile(file)
 		}
 		if err == nil {
 			err = files.RegisterFile(file)

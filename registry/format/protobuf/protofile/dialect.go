@@ -115,7 +115,7 @@ func hideSharedEnumValues(file *descriptorpb.FileDescriptorProto) (restore func(
 		key := symbol{e.Scope, value.GetName()}
 		if seen[key] {
 			hidden[value] = value.Name
-			value.Name = new(strconv.Itoa(len(hidden))) // no identifier begins with a digit
+			value.Name = new("#" + strconv.Itoa(len(hidden))) // no name has that character
 		}
 		seen[key] = true
 	})

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/bufbuild/protocompile/ast"
-	"github.com/bufbuild/protocompile/parser"
-	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"kaas/internal/limits"
@@ -41,6 +39,8 @@ type source struct {
 	imports []*ast.ImportNode
 	// lookups is the number of identifiers times the scopes around each.
 	lookups int
+	// hasLaxNames is true if the text declares or uses one. See names.go.
+	hasLaxNames bool
 	counts
 }
 
@@ -61,7 +61,7 @@ func (c *compiler) parse(name string) (err error) {
 	}
 	file := new(source)
 	c.parsed[name] = file
-	if file.tree, err = parser.Parse(name, strings.NewReader(text), reporter.NewHandler(nil)); err != nil {
+	if file.tree, file.hasLaxNames, err = parseTree(name, text); err != nil {
 		return err
 	}
 	var top scope
