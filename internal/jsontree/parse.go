@@ -14,7 +14,8 @@ import (
 // MaxDepth is the nesting that encoding/json accepts. It keeps the recursion over values small.
 const MaxDepth = 10_000
 
-// ErrTooDeep is what Locate returns for text that is nested beyond MaxDepth.
+// ErrTooDeep is what Locate returns for text that is nested beyond MaxDepth, and Tape.Read beyond
+// its own limit.
 var ErrTooDeep = errors.New("its JSON is nested too deeply")
 
 // Parse refuses text of which encoding/json would drop or replace a part. The strings of the result

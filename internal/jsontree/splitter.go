@@ -14,6 +14,8 @@ const scannedMembers = 16
 // errSyntax is replaced by the error of encoding/json, which says what is wrong.
 var errSyntax = errors.New("it is not valid JSON")
 
+var errEncoding = errors.New("it is not UTF-8")
+
 // splitter checks and takes apart a text in one pass.
 type splitter struct {
 	text   string
@@ -42,7 +44,7 @@ func (s *splitter) parseStrict(text []byte) (*Value, error) {
 		}
 	}
 	if !utf8.Valid(text) {
-		return nil, errors.New("it is not UTF-8")
+		return nil, errEncoding
 	}
 	if err != nil {
 		return nil, err
@@ -241,9 +243,9 @@ func (s *splitter) name() (string, error) {
 	return name, err
 }
 
-func (s *splitter) quoted() (string, error) {
-	text, start := s.text, s.at
-	end, escaped := start+1, false
+// skipString passes the string that opens at the current position. It does not check the escapes.
+func (s *splitter) skipString() (escaped bool, _ error) {
+	text, end := s.text, s.at+1
 	for ; end < len(text); end++ {
 		c := text[end]
 		if c == '"' || c < ' ' {
@@ -255,11 +257,20 @@ func (s *splitter) quoted() (string, error) {
 		}
 	}
 	if end >= len(text) || text[end] != '"' {
-		return "", errSyntax
+		return false, errSyntax
 	}
 	s.at = end + 1
+	return escaped, nil
+}
+
+func (s *splitter) quoted() (string, error) {
+	text, start := s.text, s.at
+	escaped, err := s.skipString()
+	if err != nil {
+		return "", err
+	}
 	// A strict parse checks the encoding of the whole text.
-	if contents := text[start+1 : end]; !escaped && (s.strict || utf8.ValidString(contents)) {
+	if contents := text[start+1 : s.at-1]; !escaped && (s.strict || utf8.ValidString(contents)) {
 		return contents, nil
 	}
 	return s.unquote([]byte(text[start:s.at]))
