@@ -6,6 +6,7 @@ import (
 	"kaas/internal/boundedregex"
 	"kaas/internal/limits"
 	"kaas/registry/format"
+	"kaas/registry/format/jsondialect"
 )
 
 const (
@@ -78,7 +79,7 @@ func canRead(reader, writer *graph, o format.CheckOptions) (*outcome, error) {
 func (c *checker) spend(steps int) bool {
 	c.steps += steps
 	if c.err == nil && c.steps > limits.JSONSchemaCheckSteps {
-		c.err = tooComplex("the comparison takes more than %d steps; use fewer branches in oneOf, anyOf and "+
+		c.err = jsondialect.TooComplex("the comparison takes more than %d steps; use fewer branches in oneOf, anyOf and "+
 			"allOf, or the compatibility level NONE", limits.JSONSchemaCheckSteps)
 	}
 	return c.err == nil
@@ -104,7 +105,7 @@ func (c *checker) compare(reader, writer *node) *outcome {
 		return out
 	}
 	if len(c.open) >= limits.JSONSchemaCheckDepth {
-		c.err = tooComplex("its subschemas and $ref are nested more than %d levels deep", limits.JSONSchemaCheckDepth)
+		c.err = jsondialect.TooComplex("its subschemas and $ref are nested more than %d levels deep", limits.JSONSchemaCheckDepth)
 		return out
 	}
 	open := &openPair{nesting: c.nesting}

@@ -1,7 +1,7 @@
 // Package jsonschema is the JSON Schema format of the schema registry. It reads drafts 4 to 2020-12,
 // and judges whether one schema accepts all values of another.
 //
-// Parse counts what would make the library slow (admit.go), compiles the schema with jsondialect, and
+// Parse compiles the schema with jsondialect, which first counts what would make the library slow. It
 // keeps a graph that is the same for all drafts (graph.go). CanRead compares two graphs (compare.go).
 package jsonschema
 
@@ -31,6 +31,8 @@ type schema struct {
 	unusable error
 	// sources is a digest of the texts of the schema and its references.
 	sources [sha256.Size]byte
+	// references are kept for Checker.
+	references []format.Reference
 }
 
 // Parse reads a JSON Schema. One that is not new only has to be a JSON object or a boolean, because
@@ -40,7 +42,9 @@ func Parse(in format.Input) (format.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	source := jsondialect.Source{Text: s.text, References: in.References, Patterns: checkPattern, Admit: newCensus}
+	source := jsondialect.Source{Text: s.text, References: in.References, Patterns: checkPattern,
+		Admit: jsondialect.NewCensus}
+	s.references = in.References
 	sources := sha256.New()
 	sources.Write([]byte(s.lookupKey))
 	for _, r := range in.References {
@@ -148,6 +152,9 @@ func (s *schema) Fields() (names []string) {
 
 func (s *schema) Bytes() int64 {
 	sizeBytes := int64(schemaBytes + len(s.text) + len(s.normalized))
+	for _, r := range s.references {
+		sizeBytes += int64(entryBytes + len(r.Name) + len(r.Text))
+	}
 	if s.graph != nil {
 		sizeBytes += s.graph.sizeBytes
 	}

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"kaas/internal/jsontree"
+	"kaas/registry/format/jsondialect"
 )
 
 // compactText removes the spaces between values, and escapes strings as Java's registry does. A string
@@ -48,7 +49,7 @@ func compactText(text string) (compact string, lossless bool, err error) {
 func explainSyntax(text []byte) error {
 	err := jsontree.Locate(text, json.Unmarshal(text, new(json.RawMessage)))
 	if errors.Is(err, jsontree.ErrTooDeep) {
-		return errTooDeep()
+		return jsondialect.TooDeep()
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package jsonschema
+package jsondialect
 
 import (
 	"encoding/json"
@@ -27,7 +27,8 @@ type census struct {
 	pathBytes, textBytes      int
 }
 
-func newCensus() func(document any) error {
+// NewCensus is the Admit of a Source that refuses a schema above the registry's limits.
+func NewCensus() func(document any) error {
 	c := &census{}
 	return func(document any) error { return c.add(document, place{targets: map[string]bool{}}) }
 }
@@ -43,12 +44,14 @@ func (p place) below(nameBytes int) place {
 	return place{p.depth + 1, p.pathBytes + levelBytes + nameBytes, p.targets}
 }
 
-func tooComplex(text string, args ...any) error {
+// TooComplex returns an error that wraps format.ErrTooComplex.
+func TooComplex(text string, args ...any) error {
 	return fmt.Errorf("%w: %s", format.ErrTooComplex, fmt.Sprintf(text, args...))
 }
 
-func errTooDeep() error {
-	return tooComplex("it is nested more than %d levels deep; move parts into $defs", limits.JSONSchemaNesting)
+// TooDeep returns the error for a schema that exceeds limits.JSONSchemaNesting.
+func TooDeep() error {
+	return TooComplex("it is nested more than %d levels deep; move parts into $defs", limits.JSONSchemaNesting)
 }
 
 func (c *census) add(value any, at place) error {
@@ -125,18 +128,18 @@ func (c *census) check(at place) error {
 	const remedy = "; split it into several subjects"
 	switch {
 	case at.depth > limits.JSONSchemaNesting:
-		return errTooDeep()
+		return TooDeep()
 	case c.values > limits.JSONSchemaValues:
-		return tooComplex("it has more than %d JSON values"+remedy, limits.JSONSchemaValues)
+		return TooComplex("it has more than %d JSON values"+remedy, limits.JSONSchemaValues)
 	case c.subschemas > limits.JSONSchemaSubschemas:
-		return tooComplex("it has more than %d objects and booleans"+remedy, limits.JSONSchemaSubschemas)
+		return TooComplex("it has more than %d objects and booleans"+remedy, limits.JSONSchemaSubschemas)
 	case c.links*c.subschemas > limits.JSONSchemaLinkWork:
-		return tooComplex("it has too many ids, $ref targets and structured enum values for its size" + remedy)
+		return TooComplex("it has too many ids, $ref targets and structured enum values for its size" + remedy)
 	case c.pathBytes > limits.JSONSchemaPathBytes:
-		return tooComplex("the paths of its subschemas have more than %d bytes together; "+
+		return TooComplex("the paths of its subschemas have more than %d bytes together; "+
 			"shorten its names and ids, or move parts into $defs", limits.JSONSchemaPathBytes)
 	case c.textBytes > loadedBytes:
-		return tooComplex("with its references it has more than %d bytes"+remedy, loadedBytes)
+		return TooComplex("with its references it has more than %d bytes"+remedy, loadedBytes)
 	}
 	return nil
 }
@@ -146,7 +149,7 @@ func checkNumber(literal string) error {
 	digits, exponentText, hasExponent := strings.Cut(strings.ToLower(literal), "e")
 	exponent, err := strconv.ParseInt(exponentText, 10, 32)
 	if hasExponent && err != nil || max(int64(len(digits)), exponent, -exponent) > limits.JSONSchemaNumberDigits {
-		return tooComplex("the number %.40s has more than %d digits", literal, limits.JSONSchemaNumberDigits)
+		return TooComplex("the number %.40s has more than %d digits", literal, limits.JSONSchemaNumberDigits)
 	}
 	return nil
 }
