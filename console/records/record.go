@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"kaas/codec/batch"
+	"kaas/registry/framing"
 	"kaas/registry/serde"
 )
 
@@ -60,7 +61,7 @@ func (d Decoder) Decode(ctx context.Context, r *Record) (unavailable error) {
 	if d.Registry == nil {
 		return nil
 	}
-	roles := [...]serde.Role{serde.Key, serde.Value}
+	roles := [...]framing.Role{framing.Key, framing.Value}
 	for i, f := range [...]*Field{&r.Key, &r.Value} {
 		part := serde.Part{Topic: r.Topic, Role: roles[i], Data: f.Raw, Headers: r.Headers, Viewer: d.Viewer}
 		if !part.NamesSchema() {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"kaas/registry/framing"
 	"kaas/registry/serde"
 )
 
@@ -24,8 +25,8 @@ func (d Decoder) Undecoded(r *Record) error {
 		return r.Problem()
 	}
 	const longBytes = 8 // a key of this size is more likely a number
-	key := serde.Part{Role: serde.Key, Data: r.Key.Raw, Headers: r.Headers}
-	value := serde.Part{Role: serde.Value, Data: r.Value.Raw, Headers: r.Headers}
+	key := serde.Part{Role: framing.Key, Data: r.Key.Raw, Headers: r.Headers}
+	value := serde.Part{Role: framing.Value, Data: r.Value.Raw, Headers: r.Headers}
 	if value.NamesSchema() || len(key.Data) != longBytes && key.NamesSchema() {
 		return errNoRegistry
 	}

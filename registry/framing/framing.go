@@ -5,6 +5,7 @@ package framing
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/google/uuid"
@@ -91,6 +92,14 @@ func cutID(data []byte) (id SchemaID, rest []byte, ok bool) {
 		return id, data[1+guidBytes:], true
 	}
 	return id, nil, false
+}
+
+// Payload returns what follows the id, as a prefix has it. It copies if a header has the message index.
+func (f *Framed) Payload() []byte {
+	if len(f.index) == 0 {
+		return f.payload
+	}
+	return slices.Concat(f.index, f.payload)
 }
 
 // Select returns the type that the record has in its schema, and the bytes of its value.

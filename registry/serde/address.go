@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"kaas/registry/framing"
 )
 
 // latest is the registry's number for a subject's last version.
@@ -22,6 +24,13 @@ type address struct {
 	// subject also goes with an id. Each context of a registry counts its own ids, and the registry
 	// picks the context by the subject.
 	subject string
+}
+
+func addressOf(schema framing.SchemaID, subject string) address {
+	if schema.ID > 0 {
+		return address{id: int(schema.ID), subject: subject}
+	}
+	return address{guid: schema.GUID.String(), subject: subject}
 }
 
 func (a address) String() string { return cmp.Or(a.guid, strconv.Itoa(a.id)) }

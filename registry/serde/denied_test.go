@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"kaas/internal/testkit/testutil"
+	"kaas/registry/framing"
 )
 
 func TestDeniedSchemaDoesNotStopTheOthers(t *testing.T) {
@@ -26,10 +27,10 @@ func TestDeniedSchemaDoesNotStopTheOthers(t *testing.T) {
 	defer server.Close()
 	registry, _, err := Open(map[string]string{"schema.registry.url": server.URL})
 	testutil.Must(t, err)
-	if _, err := registry.Decode(t.Context(), Part{Role: Value, Data: []byte{0, 0, 0, 0, 1, 14}}); !errors.Is(err, errDenied) {
+	if _, err := registry.Decode(t.Context(), Part{Role: framing.Value, Data: []byte{0, 0, 0, 0, 1, 14}}); !errors.Is(err, errDenied) {
 		t.Errorf("the denied schema: %v", err)
 	}
-	if decoded, err := registry.Decode(t.Context(), Part{Role: Value, Data: []byte{0, 0, 0, 0, 2, 14}}); err != nil || string(decoded.JSON) != "7" {
+	if decoded, err := registry.Decode(t.Context(), Part{Role: framing.Value, Data: []byte{0, 0, 0, 0, 2, 14}}); err != nil || string(decoded.JSON) != "7" {
 		t.Errorf("the other schema: %s, %v", decoded.JSON, err)
 	}
 }

@@ -3,63 +3,42 @@ package serde
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/sr"
-
 	"kaas/codec/batch"
+	"kaas/registry/framing"
 )
-
-const prefixBytes = 5
-
-// Role tells a key from a value. It is also their name in subjects and headers.
-type Role string
-
-// The roles.
-const (
-	Key   Role = "key"
-	Value Role = "value"
-)
-
-// Header is the name of the header in which Confluent's serializers can put the schema's id.
-func (r Role) Header() string {
-	if r == Key {
-		return "__key_schema_id"
-	}
-	return "__value_schema_id"
-}
 
 // Part is a key or a value, with what else of its record leads to its schema.
 type Part struct {
 	Topic   string
-	Role    Role
+	Role    framing.Role
 	Data    []byte
 	Headers []batch.Header
 	// Viewer is nil if the caller may use every schema of the registry.
 	Viewer *Viewer
+	// Fits says that the part has passed a TopicChecker, so its first bytes are no accident.
+	Fits bool
 }
 
 // apicurioHeaders hold ids that need not be those of the Confluent-compatible API.
-var apicurioHeaders = map[Role][]string{
-	Key:   {"apicurio.key.globalId", "apicurio.key.contentId"},
-	Value: {"apicurio.value.globalId", "apicurio.value.contentId"},
+var apicurioHeaders = map[framing.Role][]string{
+	framing.Key:   {"apicurio.key.globalId", "apicurio.key.contentId"},
+	framing.Value: {"apicurio.value.globalId", "apicurio.value.contentId"},
 }
 
 // NamesSchema reports whether the part's first bytes or a header seem to name a schema.
 func (p Part) NamesSchema() bool {
-	return p.prefixID() != 0 || p.Data != nil && len(p.Headers) > 0 &&
+	return p.hasPrefix() || p.Data != nil && len(p.Headers) > 0 &&
 		(p.header(p.Role.Header()) != nil || p.header(apicurioHeaders[p.Role]...) != nil)
 }
 
-// prefixID returns the schema id that the data begins with, or 0.
-func (p Part) prefixID() int {
-	if len(p.Data) < prefixBytes || p.Data[0] != 0 {
-		return 0
-	}
-	return max(int(int32(binary.BigEndian.Uint32(p.Data[1:]))), 0)
+// hasPrefix believes a GUID only in a part that fits, because much binary data begins with a 1.
+func (p Part) hasPrefix() bool {
+	framed, err := framing.Split(nil, p.Data)
+	return err == nil && (framed.Schema.ID > 0 || p.Fits)
 }
 
 // header returns the value of the last header that has one of the names.
@@ -77,7 +56,7 @@ func (p Part) subject() string {
 	if p.Topic == "" {
 		return ""
 	}
-	return p.Topic + "-" + string(p.Role)
+	return framing.TopicName.Subject(p.Topic, p.Role, "")
 }
 
 // Decode converts a part for which NamesSchema is true. It returns ErrPlain if that was by chance.
@@ -91,7 +70,7 @@ func (r *Registry) Decode(ctx context.Context, p Part) (Decoded, error) {
 		return decoded, nil
 	}
 	// A stream processor with an older serializer passes on the headers of its input.
-	if p.prefixID() != 0 && !errors.Is(err, ErrUnavailable) {
+	if p.hasPrefix() && !errors.Is(err, ErrUnavailable) {
 		decoded, err := r.decodeByPrefix(ctx, p)
 		if err == nil || errors.Is(err, ErrUnavailable) {
 			return decoded, err
@@ -101,27 +80,24 @@ func (r *Registry) Decode(ctx context.Context, p Part) (Decoded, error) {
 }
 
 func (r *Registry) decodeByPrefix(ctx context.Context, p Part) (Decoded, error) {
-	at := address{id: p.prefixID(), subject: p.subject()}
-	switch {
-	case at.id == 0:
+	framed, err := framing.Split(nil, p.Data)
+	if err != nil || !p.hasPrefix() {
 		return Decoded{}, errors.New("its schema is named in a header of Apicurio's own format, " +
 			"and only Confluent's is read")
-	case p.Role == Key || len(p.Data) == longBytes:
-		return r.decodeDoubtful(ctx, p, at)
 	}
-	return r.decodeWith(ctx, p.Viewer, at, p.Data[prefixBytes:])
+	at := addressOf(framed.Schema, p.subject())
+	if !p.Fits && (p.Role == framing.Key || len(p.Data) == longBytes) {
+		return r.decodeDoubtful(ctx, p, at, framed.Payload())
+	}
+	return r.decodeWith(ctx, p.Viewer, at, framed.Payload())
 }
 
 func (r *Registry) decodeByHeader(ctx context.Context, p Part, header []byte) (Decoded, error) {
-	id, guid, messageIndex, err := new(sr.ConfluentHeader).DecodeIDOrGUID(header)
-	if err != nil || id <= 0 && guid == "" {
+	framed, err := framing.Split(header, p.Data)
+	if err != nil {
 		return Decoded{}, errors.New("it holds neither a schema's id nor a GUID")
 	}
-	payload := p.Data
-	if len(messageIndex) > 0 {
-		payload = slices.Concat(messageIndex, payload)
-	}
-	return r.decodeWith(ctx, p.Viewer, address{id: id, guid: guid, subject: p.subject()}, payload)
+	return r.decodeWith(ctx, p.Viewer, addressOf(framed.Schema, p.subject()), framed.Payload())
 }
 
 func (r *Registry) decodeWith(ctx context.Context, viewer *Viewer, at address, payload []byte) (Decoded, error) {

@@ -13,6 +13,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/internal/testkit/memregistry"
 	"kaas/internal/testkit/testutil"
+	"kaas/registry/framing"
 )
 
 // scripted is a registry that answers only the given paths with their queries.
@@ -67,7 +68,7 @@ func TestSchemaIDsInHeaders(t *testing.T) {
 		byGUID:           fixture{Type: "PROTOBUF", Text: `syntax = "proto3"; message A {} message B { int32 n = 1; }`},
 		byGUID + "/ids":  json.RawMessage(`[{"context":".","id":9}]`),
 	})
-	for _, role := range []Role{Key, Value} {
+	for _, role := range []framing.Role{framing.Key, framing.Value} {
 		name := "__" + string(role) + "_schema_id"
 		for _, row := range [][4]string{
 			{name, "\x00\x00\x00\x00\x01", "\x0e", "1 7 <nil>"},
@@ -100,7 +101,7 @@ func TestPlainKeysCauseFewRequests(t *testing.T) {
 		registry.ServeHTTP(w, request)
 	})))
 	decode := func(key []byte) (Decoded, error) {
-		return r.Decode(t.Context(), Part{Topic: "t", Role: Key, Data: key})
+		return r.Decode(t.Context(), Part{Topic: "t", Role: framing.Key, Data: key})
 	}
 	for n := range uint64(1000) {
 		key := binary.BigEndian.AppendUint64(nil, 4e12+n*1e8)
@@ -127,7 +128,7 @@ func TestSubjectsOwnIDIsFoundAmongPlainKeys(t *testing.T) {
 	own := fixture{ID: 100_050, Text: `"string"`}
 	r := scripted(t, map[string]any{"/schemas/ids/100050": own, "/subjects/t-key/versions/latest": own})
 	for id := 100_000; id < 100_100; id++ {
-		_, err := r.Decode(t.Context(), Part{Topic: "t", Role: Key, Data: withID(id, sized("ab")).Data})
+		_, err := r.Decode(t.Context(), Part{Topic: "t", Role: framing.Key, Data: withID(id, sized("ab")).Data})
 		if (err == nil) != (id == own.ID) || errors.Is(err, ErrPlain) {
 			t.Errorf("id %d gives %v", id, err)
 		}

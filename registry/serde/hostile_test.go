@@ -25,13 +25,14 @@ import (
 	"kaas/internal/limits"
 	"kaas/internal/testkit/memregistry"
 	"kaas/internal/testkit/testutil"
+	"kaas/registry/framing"
 )
 
 func withID(id int, payload string) Part {
 	return valueOf(string(binary.BigEndian.AppendUint32([]byte{0}, uint32(id))) + payload)
 }
 
-func valueOf(wire string) Part { return Part{Role: Value, Data: []byte(wire)} }
+func valueOf(wire string) Part { return Part{Role: framing.Value, Data: []byte(wire)} }
 
 func marshal(t *testing.T, tree any) string {
 	text, err := json.Marshal(tree)

@@ -7,6 +7,8 @@ import (
 	"math/bits"
 	"sync"
 	"time"
+
+	"kaas/registry/framing"
 )
 
 const (
@@ -54,27 +56,27 @@ func (m *misses) tooMany(ids idRange) bool {
 
 // decodeDoubtful decodes what is often plain binary data: a key, or eight bytes. A long below 2^56
 // begins with a zero byte, so its next four bytes look like an id.
-func (r *Registry) decodeDoubtful(ctx context.Context, p Part, at address) (Decoded, error) {
-	decoded, err := r.decodeUnlessHopeless(ctx, p, at)
-	if p.Role != Key || len(p.Data) != longBytes || errors.Is(err, ErrUnavailable) {
+func (r *Registry) decodeDoubtful(ctx context.Context, p Part, at address, payload []byte) (Decoded, error) {
+	decoded, err := r.decodeUnlessHopeless(ctx, p, at, payload)
+	if p.Role != framing.Key || len(p.Data) != longBytes || errors.Is(err, ErrUnavailable) {
 		return decoded, err
 	}
 	// Longs from 2^24 on pass through the real ids, and a few of them fit the values' schema.
-	values := Part{Topic: p.Topic, Role: Value}
+	values := Part{Topic: p.Topic, Role: framing.Value}
 	if r.latestID(ctx, p) == 0 && (err != nil || r.latestID(ctx, values) == at.id) {
 		return Decoded{}, ErrPlain
 	}
 	return decoded, err
 }
 
-func (r *Registry) decodeUnlessHopeless(ctx context.Context, p Part, at address) (Decoded, error) {
+func (r *Registry) decodeUnlessHopeless(ctx context.Context, p Part, at address, payload []byte) (Decoded, error) {
 	ids := idRange{at.subject, len(p.Data) == longBytes, bits.Len(uint(at.id))}
 	needsRequest := r.cached(at, nil) == nil
 	if needsRequest && r.misses.tooMany(ids) && r.latestID(ctx, p) != at.id {
 		return Decoded{}, fmt.Errorf("schema %v: it was not looked up, because the registry "+
 			"did not know the similar ids before it", at)
 	}
-	decoded, err := r.decodeWith(ctx, p.Viewer, at, p.Data[prefixBytes:])
+	decoded, err := r.decodeWith(ctx, p.Viewer, at, payload)
 	if needsRequest && errors.Is(err, errNoSchema) {
 		r.misses.add(ids)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"kaas/internal/testkit/memregistry"
 	"kaas/internal/testkit/testutil"
+	"kaas/registry/framing"
 	"kaas/registry/serde"
 )
 
@@ -42,8 +43,8 @@ func TestEditedDecodedValueIsNeverIgnoredInSilence(t *testing.T) {
 		testutil.Must(t, err)
 		var got string
 		p := &producer{
-			encodeKey:   encoder{role: serde.Key},
-			encodeValue: encoder{role: serde.Value, choice: SchemaChoice{Name: c.valueSchema}},
+			encodeKey:   encoder{role: framing.Key},
+			encodeValue: encoder{role: framing.Value, choice: SchemaChoice{Name: c.valueSchema}},
 			registry:    func() (*serde.Registry, error) { return registry, nil },
 			notice:      func(format string, args ...any) { got += fmt.Sprintf(format, args...) },
 		}

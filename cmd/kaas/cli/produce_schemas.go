@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/registry/framing"
 	"kaas/registry/serde"
 )
 
@@ -22,7 +23,7 @@ type SchemaChoice struct {
 
 // encoder converts the keys or the values of the input.
 type encoder struct {
-	role   serde.Role
+	role   framing.Role
 	choice SchemaChoice
 	// schema is nil if the bytes are sent as they are.
 	schema *serde.Encoder
@@ -38,8 +39,8 @@ func (s *Session) prepareEncoders(ctx context.Context, p *producer) error {
 		return s.anyRegistry(context.WithoutCancel(ctx))
 	})
 	p.notice = s.notice
-	p.encodeKey = encoder{role: serde.Key, choice: p.KeySchema}
-	p.encodeValue = encoder{role: serde.Value, choice: p.ValueSchema}
+	p.encodeKey = encoder{role: framing.Key, choice: p.KeySchema}
+	p.encodeValue = encoder{role: framing.Value, choice: p.ValueSchema}
 	for _, e := range [...]*encoder{&p.encodeKey, &p.encodeValue} {
 		if err := p.findSchema(ctx, e); err != nil {
 			return fmt.Errorf("the %s's schema %s: %w", e.role, e.choice.Name, err)
