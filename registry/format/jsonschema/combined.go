@@ -22,6 +22,9 @@ func (c *checker) compareCombined(out *outcome, reader, writer *node) {
 		if out.severity == refused {
 			c.compareNested(out, reader, writer)
 		}
+		if out.severity == refused && reader.isSum() && c.provesByOnePart(reader, writer) {
+			*out = outcome{pair: out.pair}
+		}
 	}
 }
 
@@ -117,6 +120,21 @@ func (c *checker) compareNested(out *outcome, reader, writer *node) {
 			out.include(step{}, inner)
 		}
 	}
+}
+
+// provesByOnePart reports whether one branch of the reader accepts all of the writer's values, or the
+// reader all that meet one condition of the writer. Confluent's registry finds that if the other side is
+// wrapped in a combination of one part, as generators write a $ref with a description. The graph has no
+// such wrappers.
+func (c *checker) provesByOnePart(reader, writer *node) bool {
+	out := &outcome{}
+	c.compareWithBranch(out, reader, writer)
+	if out.severity == clean {
+		return true
+	}
+	return writer.kind == kindAllOf && slices.ContainsFunc(writer.parts, func(condition *node) bool {
+		return c.compare(reader, condition).severity == clean
+	})
 }
 
 // compareParts gives each part of the shorter combination a part of its own in the other.

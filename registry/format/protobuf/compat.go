@@ -132,7 +132,7 @@ func (c *comparison) types(path string, of, r, w *field) bool {
 		return c.types(path+".value", of, r.message.fields[1], w.message.fields[1]) && keys
 	case r.isMap != w.isMap, (r.message != nil || w.message != nil) && r.kind != w.kind:
 		rule = "FIELD_KIND_CHANGED"
-	case r.message != nil && r.message.name != w.message.name && r.message.fullName != w.message.fullName:
+	case r.message != nil && !r.message.hasNameOf(w.message):
 		rule = "FIELD_NAMED_TYPE_CHANGED"
 	case r.message != nil:
 		c.follow(r.message, w.message)
@@ -151,6 +151,11 @@ func (c *comparison) types(path string, of, r, w *field) bool {
 	}
 	c.refuse(rule, path, differs, of, r.typeName(), w.typeName())
 	return false
+}
+
+// hasNameOf ignores the packages, which no record has. The fields of the two are compared in any case.
+func (m *message) hasNameOf(other *message) bool {
+	return m.ownName == other.ownName || m.name == other.name || m.fullName == other.fullName
 }
 
 func (f *field) typeName() string {
@@ -186,11 +191,13 @@ func wireGroup(kind protoreflect.Kind) protoreflect.Kind {
 }
 
 // labels takes two fields whose types match. A list of numbers may be packed, and a reader that
-// expects one number skips it.
+// expects one number skips it. A reader of a list takes a single number, which Confluent's registry
+// allows only if the writer's field has no label.
 func (c *comparison) labels(path string, r, w *field) {
 	const differs = "The field %v is %v in the reader, and %v in the writer."
 	switch {
 	case r.label == w.label:
+	case w.label != protoreflect.Repeated && (!w.hasLabel || !r.hasLabel):
 	case r.message == nil && wireGroup(r.kind) != protoreflect.BytesKind:
 		c.refuse("FIELD_NUMERIC_LABEL_CHANGED", path, differs, r, r.label, w.label)
 	case w.label == protoreflect.Repeated:

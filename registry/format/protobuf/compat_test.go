@@ -78,7 +78,9 @@ func TestRules(t *testing.T) {
 		{m3("map<string, A> a = 1;"), m3("repeated A a = 1;"), kind, kind},
 
 		{m3("int32 a = 1;"), m3("optional int32 a = 1;"), "", ""},
-		{m3("int32 a = 1;"), m3("repeated int32 a = 1;"), label, label},
+		{m3("int32 a = 1;"), m3("repeated int32 a = 1;"), "", label},
+		{m3("optional int32 a = 1;"), m3("repeated int32 a = 1;"), label, label},
+		{m2("required int32 a = 1;"), m3("int32 a = 1;"), "", "REQUIRED_FIELD_ADDED M.a"},
 		{m2("optional E a = 1;"), m2("repeated E a = 1;"), label, label},
 		{m3("repeated int32 a = 1;"), m3("repeated int32 a = 1 [packed = false];"), "", ""},
 		{m3("string a = 1;"), m3("repeated string a = 1;"), "", list},
@@ -147,6 +149,24 @@ func TestTypesAreFollowedIntoReferences(t *testing.T) {
 	equal(t, "the verdict", summary(judge(t, with("int64", ""), old)), "")
 	equal(t, "the verdict", fmt.Sprint(judge(t, with("double", ""), old).Problems), "[{FIELD_SCALAR_KIND_CHANGED lib.Money.units "+
 		"The field units (number 3) has the type double in the reader, and int64 in the writer.}]")
+}
+
+func TestAnImportedMessageMayChangeItsPackage(t *testing.T) {
+	t.Parallel()
+	with := func(in, name, north string) format.Schema {
+		imported := fmt.Sprintf("%s package %s; message %s { %s north = 1; message In {} }", proto3, in, name, north)
+		return mustParse(t, fmt.Sprintf(`%s package shop; import "geo.proto";
+			message Trip { .%[2]s.%[3]s start = 1; map<bool, .%[2]s.%[3]s.In> stops = 2; }`, proto3, in, name),
+			format.Reference{Name: "geo.proto", Text: imported})
+	}
+	old := with("geo", "Spot", "double")
+	for _, in := range []string{"shared.geo", "shop", "shop.geo"} {
+		moved := with(in, "Spot", "double")
+		equal(t, "the verdicts", summary(judge(t, moved, old))+summary(judge(t, old, moved)), "")
+	}
+	equal(t, "the verdict", summary(judge(t, with("map2", "Spot", "float"), old)), "FIELD_SCALAR_KIND_CHANGED map2.Spot.north")
+	equal(t, "the verdict", summary(judge(t, with("geo", "Place", "double"), old)),
+		"FIELD_NAMED_TYPE_CHANGED shop.Trip.start, FIELD_NAMED_TYPE_CHANGED shop.Trip.stops.value")
 }
 
 func TestComparingEnumsIsBounded(t *testing.T) {

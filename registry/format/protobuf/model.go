@@ -22,8 +22,8 @@ type model struct {
 
 type message struct {
 	fullName string
-	// name is relative to the package of the schema.
-	name string
+	// name is relative to the package of the schema, and ownName to that of the file that declares it.
+	name, ownName string
 	// fields has the fields and the schema's own extensions, by number.
 	fields   []*field
 	reserved []numberSpan
@@ -41,6 +41,8 @@ type field struct {
 	kind   protoreflect.Kind
 	label  protoreflect.Cardinality
 	isMap  bool
+	// hasLabel is false if the text can leave the label out, as in proto3 and in a oneof.
+	hasLabel bool
 	// isExtension is true for a field whose name need not be unique in its message.
 	isExtension bool
 	// oneof is empty for a field that only has proto3's label "optional".
@@ -118,8 +120,9 @@ func (b *modelBuilder) relative(name protoreflect.FullName) string {
 func (b *modelBuilder) message(t protoreflect.MessageDescriptor) *message {
 	m := b.messages[string(t.FullName())]
 	if m == nil {
-		const perMessageBytes = 160
+		const perMessageBytes = 176
 		m = &message{fullName: string(t.FullName()), name: b.relative(t.FullName())}
+		m.ownName = strings.TrimPrefix(m.fullName, string(t.ParentFile().Package())+".")
 		b.messages[m.fullName] = m
 		b.pending = append(b.pending, t)
 		b.sizeBytes += perMessageBytes + len(m.fullName)
@@ -190,6 +193,7 @@ func (b *modelBuilder) field(from protoreflect.FieldDescriptor) *field {
 	if oneof := from.ContainingOneof(); oneof != nil && !from.HasOptionalKeyword() {
 		f.oneof = string(oneof.Name())
 	}
+	f.hasLabel = f.label != protoreflect.Optional || from.HasOptionalKeyword()
 	if from.Enum() != nil {
 		f.enum = b.enum(from.Enum())
 	}
