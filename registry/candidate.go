@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,6 +50,7 @@ type candidate struct {
 
 	// These are set by parseText.
 	parsed *entry
+	sent   sentText
 	// notNew says why the schema is acceptable only if it is stored already.
 	notNew error
 }
@@ -148,12 +148,16 @@ func (c *candidate) parseText(mayBeNew bool) error {
 	}
 	// An import has records already, and their positions are those of its text.
 	if !c.isImport() {
+		c.noteSent()
 		if text := c.parsed.AsSenderCounts(c.Sender); text != c.parsed.Text() {
 			err = c.parseAs(text, false)
 		}
 	}
 	if err == nil && c.Normalize && c.parsed.Normalized() != c.parsed.Text() {
 		err = c.parseAs(c.parsed.Normalized(), false)
+	}
+	if err == nil && !c.isImport() {
+		err = c.makeReadable()
 	}
 	if err == nil {
 		c.Content.Text = c.parsed.Text()
@@ -253,47 +257,6 @@ func contractBytes(content state.Content) (int, error) {
 	return len(encoded), nil
 }
 
-// search describes what find accepts.
-type search struct {
-	withDeleted bool
-	// normalized also accepts a schema that differs in what normalization removes.
-	normalized bool
-	// anyNumber ignores versionProperty. A request without the property always does.
-	anyNumber bool
-}
-
-// find returns the highest version of the subject that has the parsed schema, or nil.
-func (c *candidate) find(how search) (*state.Version, error) {
-	metadata, rules := state.MergeMetadata(c.Content.Metadata), state.MergeRuleSets(c.Content.RuleSet)
-	anyNumber := how.anyNumber || metadata.Property(versionProperty) == ""
-	number := metadata.Property(versionProperty)
-	metadata = withoutVersionProperty(metadata)
-	sameContract := func(v *state.Version) bool {
-		s := v.Schema
-		// A version that was stored without the property answers to its own number.
-		stored := cmp.Or(s.Metadata.Property(versionProperty), strconv.Itoa(int(v.Number)))
-		return (anyNumber || stored == number) &&
-			reflect.DeepEqual(withoutVersionProperty(s.Metadata), metadata) && reflect.DeepEqual(s.RuleSet, rules)
-	}
-	versions, err := c.image.Subject(c.Subject).Search(c.parsed.keys.Lookup, c.storedKeys)
-	if err != nil {
-		return nil, err
-	}
-	for version := range versions {
-		if version.Deleted && !how.withDeleted || !c.wants(version) {
-			continue
-		}
-		same, err := c.sameText(version.Schema, how.normalized)
-		if err != nil {
-			return nil, err
-		}
-		if same && sameContract(version) {
-			return version, nil
-		}
-	}
-	return nil, nil
-}
-
 // wants reports whether a version has the number and the id that the request asks for.
 func (c *candidate) wants(v *state.Version) bool {
 	if c.ID != nil && *c.ID != v.Schema.ID {
@@ -303,22 +266,6 @@ func (c *candidate) wants(v *state.Version) bool {
 		return v == c.image.Subject(c.Subject).Latest()
 	}
 	return c.Version == 0 || c.Version == v.Number
-}
-
-func (c *candidate) sameText(s *state.Schema, normalized bool) (bool, error) {
-	if s.Type != c.Content.Type {
-		return false, nil
-	}
-	inlined := len(c.Content.References) == 0 && len(s.References) > 0 && s.Type == format.Avro
-	if !inlined && !sameReferences(s.Context, s.References, c.Content.References) {
-		return false, nil
-	}
-	keys, err := c.storedKeys(s)
-	if err != nil {
-		return false, err
-	}
-	own := c.parsed.keys
-	return keys.Identity == own.Identity || (normalized || inlined) && keys.Lookup == own.Lookup, nil
 }
 
 // sameReferences ignores their order, and whether a subject repeats the context.

@@ -91,10 +91,7 @@ func (w *worker) parse(e *entry, t format.Type, in format.Input, closure []state
 		return nil, invalid(err)
 	}
 	e.bytes = entryBytes + e.Bytes()
-	e.keys = &state.Keys{
-		Identity: sha256.Sum256([]byte(e.Identity())),
-		Lookup:   sha256.Sum256([]byte(e.LookupKey())),
-	}
+	e.keys = keysOf(e.Schema)
 	return w.use(w.cache.put(e)), nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"kaas/auth"
@@ -245,7 +246,7 @@ func (c *candidate) judge(byManifest bool) (change state.Change, warnings []stri
 		if len(verdict.Problems) > 0 {
 			return change, nil, c.incompatible(verdict.Problems)
 		}
-		warnings = verdict.Warnings
+		warnings = slices.Concat(verdict.Warnings, c.javaWarnings())
 	}
 	contractBytes, err := contractBytes(c.Content)
 	if err != nil {
@@ -259,7 +260,9 @@ func (c *candidate) judge(byManifest bool) (change state.Change, warnings []stri
 		return change, nil, err
 	}
 	change.Content, change.Identity = new(c.Content), c.identity()
-	change.VisibleIDs = c.visibleIDs(change.Identity)
+	if change.VisibleIDs, err = c.sharableIDs(change.Identity); err != nil {
+		return change, nil, err
+	}
 	if c.ID != nil {
 		err = c.adoptStoredText(change.Content)
 	}
@@ -299,19 +302,33 @@ func (c *candidate) checkPermitted(byManifest bool) error {
 	return nil
 }
 
-// visibleIDs keeps a caller from reading the comments of a hidden schema by registering an equal
-// one. It lists the allowed ids, so that it also holds for a schema that only the leader knows yet.
-func (c *candidate) visibleIDs(identity string) *[]int32 {
-	if identity == "" || c.hasAllRights(c.caller) {
-		return nil
+// sharableIDs keeps a caller from reading the comments of a hidden schema by registering an equal
+// one, and from getting a text that Java cannot read. It lists the allowed ids, so that it also holds
+// for a schema that only the leader knows yet. nil allows all.
+func (c *candidate) sharableIDs(identity string) (*[]int32, error) {
+	if identity == "" {
+		return nil, nil
 	}
+	seesAll, skipsAny := c.hasAllRights(c.caller), false
 	ids := []int32{}
 	for schema := range c.image.SchemasWithIdentity(state.ContextOf(c.Subject), identity) {
-		if c.visibleUse(c.image, c.caller, schema) != nil {
-			ids = append(ids, schema.ID)
+		if !seesAll && c.visibleUse(c.image, c.caller, schema) == nil {
+			continue
 		}
+		keys, err := c.storedKeys(schema)
+		if err != nil {
+			return nil, err
+		}
+		if c.replacesUnreadable(keys) {
+			skipsAny = true
+			continue
+		}
+		ids = append(ids, schema.ID)
 	}
-	return &ids
+	if seesAll && !skipsAny {
+		return nil, nil
+	}
+	return &ids, nil
 }
 
 // adoptStoredText lets an import give a known id to another subject, with another text of its schema.
@@ -321,8 +338,8 @@ func (c *candidate) adoptStoredText(content *state.Content) error {
 		!sameReferences(stored.Context, stored.References, content.References) {
 		return nil
 	}
-	same, err := c.sameText(stored, false)
-	if same {
+	closeness, err := c.closeness(form{Keys: c.parsed.keys}, stored, search{})
+	if closeness >= samePositions {
 		content.Text, content.References = stored.Text(), stored.References
 	}
 	return err
@@ -376,10 +393,10 @@ func (c *candidate) lookUp(withDeleted bool) (*state.Version, error) {
 	if err := c.parseText(false); err != nil {
 		return nil, err
 	}
-	if version, err := c.findSentOrInherited(search{withDeleted: withDeleted}); version != nil || err != nil {
+	if version, err := c.findSentOrInherited(search{isLookup: true, withDeleted: withDeleted}); version != nil || err != nil {
 		return version, err
 	}
-	return c.findSentOrInherited(search{withDeleted: withDeleted, normalized: true})
+	return c.findSentOrInherited(search{isLookup: true, withDeleted: withDeleted, normalized: true})
 }
 
 // findSentOrInherited also tries the metadata and rules that a registration would add. A producer

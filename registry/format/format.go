@@ -62,6 +62,8 @@ type Schema interface {
 	// LookupKey is equal for schemas that differ only in what normalization removes, or in what a
 	// client's code generator adds. It may be computed by each call.
 	LookupKey() string
+	// Variants has the rest of what decides whether two schemas are equal.
+	Variants() Variants
 	// Formatted returns the schema for the parameter "format", or Text for an unknown value.
 	Formatted(name string) (string, error)
 	// CanRead judges whether this schema reads all data that was written with the other one, which

@@ -11,7 +11,7 @@ import (
 const (
 	nodeBytes    = 96
 	versionBytes = 260
-	schemaBytes  = 544
+	schemaBytes  = 592
 	// entryBytes is one rule, reference, tag or property, once it is decoded.
 	entryBytes = 64
 )

@@ -75,8 +75,12 @@ type Schema struct {
 	textBytes int
 }
 
-// Keys are hashes of a parsed schema's Identity and LookupKey.
-type Keys struct{ Identity, Lookup Sum }
+// Keys are hashes of a parsed schema's Identity and LookupKey, and of its format.Variants.
+type Keys struct {
+	Identity, Lookup, Content Sum
+	Positions                 [14]byte
+	IsForeign, IsUnreadable   bool
+}
 
 func newSchema(context string, id int32, guid uuid.UUID, c Content, identity string) *Schema {
 	s := &Schema{

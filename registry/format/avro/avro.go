@@ -95,6 +95,9 @@ func (s *schema) AsSenderCounts(format.Sender) string { return s.Text() }
 func (s *schema) Identity() string                    { return s.text }
 func (s *schema) Bytes() int64                        { return s.heapBytes }
 
+// Variants is empty, because the text is what Java prints.
+func (s *schema) Variants() format.Variants { return format.Variants{} }
+
 // LookupKey has the referenced types inside, because generated classes send that form.
 func (s *schema) LookupKey() string {
 	key, err := s.print(style{sorted: true, withoutJavaString: true, resolved: true})

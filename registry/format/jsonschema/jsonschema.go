@@ -26,6 +26,8 @@ const schemaBytes = 256
 
 type schema struct {
 	text, normalized, lookupKey string
+	// content is the text with one notation for numbers, since Java's registry prints 1e-7 as 1E-7.
+	content string
 	// graph is nil for a stored schema that cannot be compared, and unusable says why.
 	graph    *graph
 	unusable error
@@ -73,7 +75,7 @@ func parseText(text string) (*schema, error) {
 	if compact[0] != '{' && compact != "true" && compact != "false" {
 		return nil, fmt.Errorf("a JSON Schema is an object, true or false, and this is %.40s", compact)
 	}
-	s := &schema{text: compact, normalized: compact}
+	s := &schema{text: compact, normalized: compact, content: compact}
 	key := compact
 	if lossless {
 		tree, err := jsontree.ParseLenient([]byte(compact), nil)
@@ -82,6 +84,9 @@ func parseText(text string) (*schema, error) {
 		}
 		if sorted := string(tree.Append(nil, jsontree.Style{Sorted: true})); sorted != compact {
 			s.normalized = sorted
+		}
+		if content := string(tree.Append(nil, jsontree.Style{Number: asJavaPrints})); content != compact {
+			s.content = content
 		}
 		key = tree.Canonical() // clients parse a schema and print its numbers in their own way
 	}
@@ -131,6 +136,8 @@ func (s *schema) AsSenderCounts(format.Sender) string { return s.Text() }
 func (s *schema) Identity() string                    { return s.text }
 func (s *schema) LookupKey() string                   { return s.lookupKey }
 
+func (s *schema) Variants() format.Variants { return format.Variants{Content: s.content} }
+
 // Formatted returns the text, since JSON Schema has no other form.
 func (s *schema) Formatted(string) (string, error) { return s.text, nil }
 
@@ -154,6 +161,9 @@ func (s *schema) Bytes() int64 {
 	sizeBytes := int64(schemaBytes + len(s.text) + len(s.normalized))
 	for _, r := range s.references {
 		sizeBytes += int64(entryBytes + len(r.Name) + len(r.Text))
+	}
+	if s.content != s.text {
+		sizeBytes += int64(len(s.content))
 	}
 	if s.graph != nil {
 		sizeBytes += s.graph.sizeBytes

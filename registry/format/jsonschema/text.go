@@ -45,6 +45,15 @@ func compactText(text string) (compact string, lossless bool, err error) {
 	}
 }
 
+// asJavaPrints unifies the numbers that Java may print in another notation. An integer stays apart from
+// the same value with a fraction, as it does there.
+func asJavaPrints(literal string) string {
+	if !strings.ContainsAny(literal, ".eE") {
+		return literal
+	}
+	return jsontree.CanonicalNumber(literal) + "."
+}
+
 // explainSyntax names the line of an error. json.Compact does not report the offset.
 func explainSyntax(text []byte) error {
 	err := jsontree.Locate(text, json.Unmarshal(text, new(json.RawMessage)))

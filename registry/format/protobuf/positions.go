@@ -104,6 +104,7 @@ func throughLastMessage(messages []*descriptorpb.DescriptorProto) []*descriptorp
 
 // level is a linked file or message.
 type level struct {
+	scope              protoreflect.FullName
 	messages           *[]*descriptorpb.DescriptorProto
 	fields, extensions []*descriptorpb.FieldDescriptorProto
 }
@@ -112,21 +113,27 @@ func eachLevel(file *descriptorpb.FileDescriptorProto, visit func(level)) {
 	protofile.EachElement(file, func(e protofile.Element) {
 		switch part := e.Interface().(type) {
 		case *descriptorpb.FileDescriptorProto:
-			visit(level{&part.MessageType, nil, part.Extension})
+			visit(level{e.Scope, &part.MessageType, nil, part.Extension})
 		case *descriptorpb.DescriptorProto:
-			visit(level{&part.NestedType, part.Field, part.Extension})
+			visit(level{e.Scope.Append(protoreflect.Name(part.GetName())), &part.NestedType, part.Field, part.Extension})
 		}
 	})
 }
 
-// earlyGroups returns the positions of the groups, if one of them precedes a declared message.
-func (l level) earlyGroups() (at []int) {
+// groupTypes returns the names of the messages that groups declare.
+func (l level) groupTypes() map[string]bool {
 	groups := map[string]bool{}
 	for _, field := range slices.Concat(l.fields, l.extensions) {
 		if isGroup(field) {
 			groups[string(protoreflect.FullName(field.GetTypeName()).Name())] = true
 		}
 	}
+	return groups
+}
+
+// earlyGroups returns the positions of the groups, if one of them precedes a declared message.
+func (l level) earlyGroups() (at []int) {
+	groups := l.groupTypes()
 	isEarly := false
 	for i, message := range *l.messages {
 		if groups[message.GetName()] {

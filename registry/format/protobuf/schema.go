@@ -20,7 +20,8 @@ import (
 )
 
 type schema struct {
-	text, identity, normalized string
+	text, identity, normalized, lookupKey string
+	variants                              format.Variants
 	// descriptor is the FileDescriptorProto that clients load.
 	descriptor []byte
 	model      *model
@@ -92,6 +93,15 @@ func parse(in format.Input) (*schema, error) {
 	if err := s.printNumberings(file, declared); err != nil {
 		return nil, err
 	}
+	if err := s.computeKeys(file, declared); err != nil {
+		return nil, err
+	}
+	s.noteJavaFlaws(compiled)
+	if s.wasDescriptor {
+		if s.variants.Reduced, err = reduce(sent); err != nil {
+			return nil, err
+		}
+	}
 	if s.descriptor, err = serialize(file, compiled.Missing); err != nil {
 		return nil, err
 	}
@@ -105,10 +115,14 @@ func parse(in format.Input) (*schema, error) {
 func (s *schema) Text() string       { return s.text }
 func (s *schema) Normalized() string { return s.normalized }
 func (s *schema) Identity() string   { return s.identity }
-func (s *schema) LookupKey() string  { return s.normalized }
+func (s *schema) LookupKey() string  { return s.lookupKey }
+
+func (s *schema) Variants() format.Variants { return s.variants }
 
 func (s *schema) Bytes() int64 {
-	texts := len(s.text) + len(s.identity) + len(s.normalized)
+	const keyBytes = 320
+	texts := len(s.text) + len(s.identity) + len(s.normalized) + keyBytes
+	texts += len(s.variants.Reduced) + len(s.variants.Respelled)
 	return int64(texts+len(s.descriptor)+s.model.sizeBytes+s.positionForms.sizeBytes()) + s.checker.Bytes()
 }
 

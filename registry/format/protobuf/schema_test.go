@@ -326,10 +326,11 @@ func TestDifferentSchemasStayApart(t *testing.T) {
 		s := mustParse(t, proto3+text)
 		checkRoundTrips(t, s)
 		load(t, s)
-		if other, ok := seen[s.LookupKey()]; ok {
+		key := s.LookupKey() + s.Variants().Positions
+		if other, ok := seen[key]; ok {
 			t.Errorf("%s is taken for %s", text, other)
 		}
-		seen[s.LookupKey()] = text
+		seen[key] = text
 	}
 	a := mustParse(t, proto3+"message M { int32 a = 1; int32 b = 2; }")
 	b := mustParse(t, proto3+"message M { int32 b = 2; int32 a = 1; }")

@@ -38,6 +38,8 @@ type Result struct {
 	Missing []string
 	// DeclaredEntries are the entry types of maps that the texts spell out.
 	DeclaredEntries map[protoreflect.FullName]bool
+	// JavaFlaws are those of the schema's own text.
+	JavaFlaws JavaFlaws
 	// SizeBytes estimates the memory of the descriptors that Runtime returns.
 	SizeBytes int
 

@@ -80,6 +80,9 @@ func (c *compiler) parse(name string) (err error) {
 	if err := c.measure(file, file.tree, top); err != nil {
 		return err
 	}
+	if name == RootName {
+		c.JavaFlaws = findJavaFlaws(file.tree, text)
+	}
 	file.counts = counts{c.nodes - before.nodes, c.nameBytes - before.nameBytes, c.extensionRanges - before.extensionRanges}
 	for _, declaration := range file.tree.Decls {
 		c.hideMapEntries(declaration, packageName)
