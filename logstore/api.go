@@ -76,6 +76,7 @@ type Listener interface {
 type (
 	Origin          = partition.Origin
 	Checked         = partition.Checked
+	Validator       = partition.Validator
 	AppendOptions   = partition.AppendOptions
 	AppendResult    = partition.AppendResult
 	Waiter          = commit.Waiter

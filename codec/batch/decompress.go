@@ -54,6 +54,8 @@ type reader struct {
 	made    int
 	started bool // the header of the stream was read
 	buf     []byte
+	// record has one for an Inspector that lies in several chunks.
+	record sliceWriter
 
 	reserved     reservation
 	onLoop       bool // it counts in loopDecoders
@@ -87,6 +89,9 @@ func (r *reader) close() {
 	r.zstd = zstdFrame{}
 	r.src, r.bounds = nil, Bounds{}
 	r.gzipIn.Reset(nil)
+	if cap(r.record.b) > chunkBytes {
+		r.record.b = nil
+	}
 	readers.Put(r)
 }
 

@@ -27,6 +27,7 @@ type Scanner struct {
 	last      int32 // offset delta of the record before
 	maxRecord int
 	err       error
+	inspector Inspector // of Summarize; may be nil
 }
 
 var errRecordsEnd = errors.New("the records end before it is complete")
@@ -56,10 +57,10 @@ func (s *Scanner) Close() {
 func (s *Scanner) Err() error { return s.err }
 
 // Next moves to the next record. It returns false at the end or on an error.
-func (s *Scanner) Next() bool {
-	if !s.begin() {
-		return false
-	}
+func (s *Scanner) Next() bool { return s.begin() && s.fields() }
+
+// fields reads the record that begin has found.
+func (s *Scanner) fields() bool {
 	end := s.position() + s.SizeBytes
 	s.byte() // attributes
 	timestampDelta, offsetDelta := s.varlong(), s.varint()

@@ -156,6 +156,7 @@ func randomBatch(t testing.TB, random *rand.Rand, codec Compression, sizes ...in
 // mustAgree checks that the fast path of Summarize, Scanner and both iterators find the same in a batch.
 func mustAgree(t *testing.T, v View) (sound bool) {
 	t.Helper()
+	mustInspectAlike(t, v)
 	bounds := Bounds{MaxBytes: testBound}
 	got, gotErr := v.Summarize(bounds)
 	want := Summary{MinTimestampMs: math.MaxInt64, MaxTimestampMs: NoTimestamp}

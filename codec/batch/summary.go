@@ -11,16 +11,20 @@ type Summary struct {
 }
 
 // Summarize checks every record as Scanner does, in one pass and without allocation.
-func (v View) Summarize(b Bounds) (Summary, error) {
+func (v View) Summarize(b Bounds) (Summary, error) { return v.summarize(b, nil, 0) }
+
+// summarize copies at most mostBytes of a record for the inspector.
+func (v View) summarize(b Bounds, inspector Inspector, mostBytes int) (Summary, error) {
 	sum := Summary{MinTimestampMs: math.MaxInt64, MaxTimestampMs: NoTimestamp}
 	var s Scanner
 	s.Open(v, b)
 	defer s.Close()
+	s.inspector = inspector
 	for {
 		if v.TimestampType() == CreateTime {
 			s.skim(&sum)
 		}
-		if !s.Next() {
+		if inspector == nil && !s.Next() || inspector != nil && !s.nextInspected(mostBytes) {
 			return sum, s.Err()
 		}
 		sum.addTimestamp(s.TimestampMs)
@@ -53,16 +57,32 @@ func (s *Scanner) skim(into *Summary) {
 		if length|timestamp|offset|key >= shortVarintEnd || length&1 != 0 || length>>1 > s.maxRecord || offset != 2*delta || end > len(b) || p+3 > len(b) {
 			break
 		}
+		keyEnd := p
 		value, p := shortVarint(b, p)
 		p += bytesOf(value)
 		if value >= shortVarintEnd || p >= end || (p+1 != end || b[p] != 0) && !headersEndAt(b, p, end) {
 			break
+		}
+		if s.inspector != nil {
+			index := s.view.RecordCount() - s.left + int32(delta-1) - s.last
+			if !s.inspector.Inspect(index, fieldBefore(b, keyEnd, key), fieldBefore(b, p, value), b[p:end]) {
+				s.err = ErrOverBudget
+				break
+			}
 		}
 		sum.addTimestamp(base + int64(timestamp>>1^-(timestamp&1)))
 		sum.NullKeys = sum.NullKeys || key&1 != 0
 		at = end
 	}
 	s.at, s.left, s.last, *into = at, s.left-int32(delta-1-int(s.last)), int32(delta-1), sum
+}
+
+// fieldBefore returns the key or value of this zigzag length that ends at end.
+func fieldBefore(b []byte, end, length int) []byte {
+	if length&1 != 0 {
+		return nil
+	}
+	return b[end-length>>1 : end]
 }
 
 // headersEndAt says whether sound headers, with their count, go from at to end.

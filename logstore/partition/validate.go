@@ -37,6 +37,8 @@ type batchRules struct {
 	FromClient bool
 	// Budget bounds decompression. It may be nil.
 	Budget *batch.Budget
+	// Inspector may be nil.
+	Inspector batch.Inspector
 	// Zstd chooses the encoder of a recoded batch. It may be nil.
 	Zstd *batch.ZstdChoice
 }

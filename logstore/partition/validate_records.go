@@ -44,7 +44,7 @@ func (c *batchRules) trusts(v batch.View, nowMs int64) bool {
 	if !c.FromClient {
 		return c.LogAppendTime || v.IsControl() || c.inBounds(v.BaseTimestamp(), nowMs) && c.inBounds(v.MaxTimestamp(), nowMs)
 	}
-	if !c.TrustCompressed || v.Compression() == batch.None || c.CleanupCompact {
+	if !c.TrustCompressed || v.Compression() == batch.None || c.CleanupCompact || c.Inspector != nil {
 		return false
 	}
 	if c.MaxDecompressedBytes > 0 && c.MaxDecompressedBytes < noRecordLimit {
@@ -70,7 +70,7 @@ func (c *batchRules) bounds() batch.Bounds {
 // checkRecords refuses the batch if one of its records is bad, and otherwise returns their largest
 // timestamp. A good batch takes one pass. A second one names the records that break a rule of the topic.
 func checkRecords(v batch.View, c *batchRules, nowMs int64) (largestMs int64, err error) {
-	sum, err := v.Summarize(c.bounds())
+	sum, err := v.SummarizeWith(c.bounds(), c.Inspector)
 	if err != nil {
 		return 0, unreadable(err)
 	}

@@ -17,10 +17,17 @@ type ValidationCounters struct {
 
 // Validator checks batches against a log's configuration, which is the first step of an append. It
 // takes no lock and changes nothing but the batches, so a panic fails only them.
-type Validator struct{ log *Log }
+type Validator struct {
+	log       *Log
+	inspector batch.Inspector
+}
 
 // Validator returns the log's validator.
-func (l *Log) Validator() Validator { return Validator{l} }
+func (l *Log) Validator() Validator { return Validator{log: l} }
+
+// With returns a validator that passes every record to the inspector. If that stops, the error is
+// batch.ErrOverBudget.
+func (v Validator) With(inspector batch.Inspector) Validator { return Validator{v.log, inspector} }
 
 // Check validates one batch of a client, or several of another origin. budget bounds decompression
 // and may be nil. If it has NoWait, the error may be batch.ErrOverBudget, which decides nothing.
@@ -78,6 +85,7 @@ func (v Validator) rules(origin Origin, budget *batch.Budget) batchRules {
 		Partition:  v.log.ID,
 		FromClient: origin == OriginClient,
 		Budget:     budget,
+		Inspector:  v.inspector,
 	}
 }
 
