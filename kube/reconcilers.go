@@ -47,8 +47,8 @@ type Reconcilers struct {
 	Hooks  ReconcilerHooks
 	// AllBrokers reconciles the KafkaBrokerConfigs of every broker id.
 	AllBrokers bool
-	// UnknownBroker says that the configuration is not the brokers', which may have tiering
-	// and an authorizer.
+	// UnknownBroker says that the configuration is not the brokers', which may have tiering,
+	// a schema registry and an authorizer.
 	UnknownBroker bool
 	// Passwords, if set, keeps the users' keys outside the resource store.
 	Passwords UserPasswords
@@ -94,7 +94,8 @@ func (r *Reconcilers) startTopics(ctx context.Context) error {
 		Capacity:          r.Hooks.Capacity,
 		BrokerShareBytes:  r.Hooks.BrokerShareBytes,
 		ValidateChange: func(topic string, inForce, next map[string]string) error {
-			if r.UnknownBroker && strings.EqualFold(next["remote.storage.enable"], "true") {
+			tiered := strings.EqualFold(next["remote.storage.enable"], "true")
+			if r.UnknownBroker && (tiered || config.AsksForSchemaValidation(next)) {
 				return config.CheckTopic(nil, topic, inForce, next)
 			}
 			return config.CheckTopic(r.Config, topic, inForce, next)

@@ -139,7 +139,7 @@ func (s *syncer) describeTopics(ctx context.Context, r *round, names []string) m
 			r.topicProblem(name, ": the source does not tell its configuration: %s",
 				describeCode(described.ErrorCode, described.ErrorMessage))
 		default:
-			values, leftOut, err := config.FilterForeign(portableSettings(described.Configs), config.CheckTopicValue)
+			values, leftOut, err := config.FilterForeign(portableSettings(described.Configs), s.o.Config.CheckForeignTopicValue)
 			if err != nil {
 				r.topicProblem(name, ": %v; change or delete that setting at the source", err)
 				continue

@@ -32,11 +32,3 @@ func GovernsDeletion(key string) bool {
 	return strings.Contains(key, "retention") || strings.Contains(key, "cleanup.policy") ||
 		strings.Contains(key, "compaction.lag")
 }
-
-// CheckTopicValue checks one setting of a topic by itself.
-func CheckTopicValue(key, value string) error {
-	if known := TopicKey(key); known != nil {
-		return known.Validate(value)
-	}
-	return fmt.Errorf("kaas has no topic configuration %q", key)
-}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -127,7 +128,7 @@ func (t *Topic) settleTiering(b *Broker, overrides map[string]string) {
 func CheckTopic(b *Broker, name string, inForce, next map[string]string) error {
 	t, err := ParseTopic(b, next)
 	if err == nil {
-		err = checkSchemaTopic(b, name, &t)
+		err = cmp.Or(checkSchemaTopic(b, name, &t), checkSchemaValidation(b, name, &t))
 	}
 	switch {
 	case err != nil:

@@ -41,6 +41,14 @@ type Topic struct {
 	// DeadLetterQueueEnable lets share groups write undeliverable records to the topic.
 	DeadLetterQueueEnable bool `key:"errors.deadletterqueue.group.enable"`
 
+	// Schema validation; see schema_validation.go.
+	KeySchemaValidation    bool   `key:"confluent.key.schema.validation"`
+	ValueSchemaValidation  bool   `key:"confluent.value.schema.validation"`
+	KeySubjectStrategy     string `key:"confluent.key.subject.name.strategy"`
+	ValueSubjectStrategy   string `key:"confluent.value.subject.name.strategy"`
+	SchemaValidationDepth  string `key:"schema.validation.depth"`
+	SchemaValidationAction string `key:"schema.validation.action"`
+
 	// MirrorState is "", MirrorFollowing or MirrorPromoted.
 	MirrorState string `key:"mirror.state"`
 	// MirrorPlanned says that the copy was complete when it was promoted.

@@ -8,7 +8,7 @@ const (
 	whyNoCopyLag  = "records are uploaded as they arrive, as part of the backup"
 )
 
-// topicKeys are all topic keys of Kafka 4.4 (LogConfig), and compression.validation.enable. The one default that
+// topicKeys are all topic keys of Kafka 4.4 (LogConfig), and those with OwnKey. The one default that
 // differs from Kafka's is flush.messages: see its row.
 var topicKeys = []Key{
 	{Name: "cleanup.policy", Type: List, Default: "delete", check: someOf("compact", "delete"), Synonyms: []Synonym{{Name: "log.cleanup.policy"}},
@@ -23,6 +23,14 @@ var topicKeys = []Key{
 		Doc: "Whether each compressed batch is decompressed to validate its records, as Kafka does. With false, a batch with a valid CRC and a plausible header is stored unchecked. That saves CPU, but one faulty producer can then stop every consumer of a partition at its batch, or make them skip records. See docs/operations.md."},
 	{Name: "compression.zstd.level", Type: Int, Default: "3", check: between(-131072, 22), Synonyms: []Synonym{{Name: "compression.zstd.level"}},
 		Doc: "Level used when the broker itself compresses with zstd."},
+	{Name: KeyValidationKey, Type: Boolean, Default: "false", OwnKey: true, Internal: true,
+		Doc: "Whether each key must fit a schema of its subject. It needs the built-in schema registry. See docs/schemas.md."},
+	{Name: "confluent.key.subject.name.strategy", Type: String, Default: defaultStrategy, check: strategies, OwnKey: true, Internal: true,
+		Doc: "The subject that the schema of a key must belong to: TOPIC-key, the record's name, or TOPIC-NAME."},
+	{Name: ValueValidationKey, Type: Boolean, Default: "false", OwnKey: true, Internal: true,
+		Doc: "Whether each value must fit a schema of its subject. It needs the built-in schema registry. See docs/schemas.md."},
+	{Name: "confluent.value.subject.name.strategy", Type: String, Default: defaultStrategy, check: strategies, OwnKey: true, Internal: true,
+		Doc: "The subject that the schema of a value must belong to: TOPIC-value, the record's name, or TOPIC-NAME."},
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", check: atLeast(0), Synonyms: []Synonym{{Name: "log.cleaner.delete.retention.ms"}},
 		Doc: "How long a tombstone stays readable in a compacted topic, in milliseconds."},
 	{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false",
@@ -87,6 +95,10 @@ var topicKeys = []Key{
 		Doc: "Bytes of a partition above which its oldest segments are deleted; -1 is no limit."},
 	{Name: "retention.ms", Type: Long, Default: "604800000", check: atLeast(-1), Synonyms: []Synonym{{Name: "log.retention.ms"}, {Name: "log.retention.minutes", UnitMs: 60_000}, {Name: "log.retention.hours", UnitMs: 3_600_000}},
 		Doc: "Age of a segment's newest record at which the segment is deleted, in milliseconds; -1 is no limit."},
+	{Name: "schema.validation.action", Type: String, Default: "reject", check: oneOf("reject", "report"), OwnKey: true, Internal: true,
+		Doc: "What happens to a batch with a record that fails schema validation. Both values log and count the record; report appends the batch all the same."},
+	{Name: "schema.validation.depth", Type: String, Default: "full", check: oneOf("full", "id"), OwnKey: true, Internal: true,
+		Doc: "What schema validation checks: the schema's id and all bytes, or only the id."},
 	{Name: "segment.bytes", Type: Int, Default: "1073741824", check: between(1<<20, math.MaxInt32), Synonyms: []Synonym{{Name: "log.segment.bytes"}},
 		Doc: "Size at which a new segment is started, in bytes."},
 	{Name: "segment.index.bytes", Type: Int, Default: "10485760", check: between(4, math.MaxInt32), Synonyms: []Synonym{{Name: "log.index.size.max.bytes"}},

@@ -186,7 +186,7 @@ func (p *plan) topicValues(name string, wasCompacted bool) (map[string]string, e
 	if strings.EqualFold(strings.TrimSpace(values["remote.storage.enable"]), "true") {
 		return nil, fmt.Errorf("topic %s uses tiered storage, so some of its records are not in the directory; mirror it from the running Kafka (docs/mirroring.md)", name)
 	}
-	values, err := p.accepted("topic "+name, values, config.CheckTopicValue)
+	values, err := p.accepted("topic "+name, values, p.config.CheckForeignTopicValue)
 	if err != nil {
 		return nil, err
 	}
