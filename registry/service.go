@@ -75,6 +75,7 @@ type Service struct {
 	options    Options
 	memory     *memory
 	cache      *parsedCache
+	checkers   *checkers
 	lanes      []lane
 	turns      *turns
 	renderings *renderings
@@ -87,6 +88,7 @@ func New(o Options) *Service {
 		options:    o,
 		memory:     memory,
 		cache:      newParsedCache(o.Memory, memory.cacheBytes),
+		checkers:   &checkers{share: o.Memory, limitBytes: memory.cacheBytes},
 		lanes:      newLanes(o.Memory),
 		turns:      &turns{bySubject: map[string]*turn{}},
 		renderings: &renderings{byKey: map[renderingKey]*rendering{}},

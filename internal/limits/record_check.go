@@ -1,5 +1,7 @@
 package limits
 
+import "time"
+
 // Checks of records against their schemas.
 const (
 	// RecordCheckDepth is how deeply the values of a record may be nested in a topic with schema
@@ -13,4 +15,10 @@ const (
 	// RecordEmptyValues is how many items and records without any bytes an Avro key or value may have,
 	// and each of its bytes adds one. A few bytes can stand for billions, and a consumer builds each.
 	RecordEmptyValues = 1 << 20
+	// RecordCheckBatchSteps is the work for all records of one batch. It is a few seconds, during
+	// which the batch occupies one of the broker's decoders.
+	RecordCheckBatchSteps = 200_000_000
+	// RecordCheckWait is how long a Produce request may wait for the registry, and for the compilation
+	// of its schemas. It then gets REQUEST_TIMED_OUT, which clients retry.
+	RecordCheckWait = 10 * time.Second
 )

@@ -69,6 +69,8 @@ type Schema interface {
 	// CanRead judges whether this schema reads all data that was written with the other one, which
 	// must have the same format. The error wraps ErrTooComplex if the check ran out of steps.
 	CanRead(writer Schema, o CheckOptions) (Verdict, error)
+	// Checker compiles the schema for the validation of records.
+	Checker() (Checker, error)
 	// Fields returns the names of the fields of the types that a record can have at its top level.
 	Fields() []string
 	// Bytes estimates the heap that the schema keeps.

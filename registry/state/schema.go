@@ -64,6 +64,8 @@ type Schema struct {
 	RuleSet    *RuleSet
 	// Keys is for the one who parses the schema, so that a search need not parse it again.
 	Keys atomic.Pointer[Keys]
+	// Compiled is set while the schema has a checker for its records.
+	Compiled atomic.Pointer[Compiled]
 
 	sum      Sum
 	identity string

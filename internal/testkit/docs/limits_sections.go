@@ -32,7 +32,8 @@ var limitSections = []struct{ title, names string }{
 		SchemaNameBytes AvroValues AvroNesting AvroSteps ProtobufNodes ProtobufNesting JSONSchemaNesting
 		JSONSchemaValues JSONSchemaSubschemas JSONSchemaLinkWork JSONSchemaPathBytes JSONSchemaNumberDigits
 		JSONSchemaCheckSteps JSONSchemaCheckDepth`},
-	{"Schema validation", `RecordCheckDepth RecordCheckSteps RecordCheckStepsPerByte RecordEmptyValues`},
+	{"Schema validation", `RecordCheckDepth RecordCheckSteps RecordCheckStepsPerByte RecordEmptyValues
+		RecordCheckJSONValues RecordCheckPatternMs RecordCheckBatchSteps RecordCheckWait`},
 	{"Console", `ConsoleHistory ConsoleBatchBytes ConsoleValueBytes ConsoleKeyBytes ConsoleHeaders
 		ConsoleSchemaBytes ConsoleDifferenceLines ConsoleComparedLines`},
 	{"Commands", `ClientConnectTimeout ClientSecretBytes ClientDecodeBytes ClientMergeBytes SearchExpressionBytes
