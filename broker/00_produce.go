@@ -15,6 +15,8 @@ import (
 	"kaas/internal/limits"
 	"kaas/logstore"
 	"kaas/meta"
+	"kaas/meta/config"
+	"kaas/meta/schemacheck"
 	"kaas/netio"
 )
 
@@ -22,7 +24,7 @@ const (
 	// producePartitionsKept is the most partitions for which a finished produce keeps its memory.
 	producePartitionsKept = 2_048
 	// producePartitionBytes is the memory for a producePartition and its part of the response.
-	producePartitionBytes = 400
+	producePartitionBytes = 416
 	// produceNameBytesKept is the memory for topic names that a pooled produce keeps: 16 of the longest.
 	produceNameBytesKept = 4 << 10
 )
@@ -90,7 +92,8 @@ const (
 	// produceAwaitingMove waits for a partition that changes its leader (moving.go), and then prepares
 	// the batches (produce_prepare.go). Without such a partition the event loop prepares them at once.
 	produceAwaitingMove producePhase = iota
-	// produceDecoding recodes batches, or validates large compressed ones (produce_decode.go).
+	// produceDecoding recodes batches, or validates those that are too much work for an event loop
+	// (produce_decode.go, produce_schemas.go).
 	produceDecoding
 	// produceAppending appends the batches (produce_append.go).
 	produceAppending
@@ -143,6 +146,11 @@ type produceOperation struct {
 	names           []byte // of the topics, after releaseFrame
 	deadline        delay.Deadline
 	timer           *delay.Timer // set once deadline was added to it
+	// validatesSchemas says that some partition has schemaRules. checkedBytes is the size of the
+	// uncompressed batches of which more than the ids are checked.
+	validatesSchemas bool
+	checkedBytes     int
+	schemaCheck      schemacheck.Check
 	// inFrameOf is the connection while the appends are made in its OnFrame, else nil.
 	inFrameOf *netio.Conn
 }
@@ -169,6 +177,8 @@ type producePartition struct {
 	// The validation or recoding of the batch sets checked, or invalid if the log must not get it.
 	checked logstore.Checked
 	invalid error
+	// schemaRules is the topic's configuration if that has schema validation.
+	schemaRules *config.Topic
 	// guard is that of the batch's verification (Producers.BeginVerification).
 	guard uint64
 	// recodeBuffer is the buffer of a recoded batch. waitingBytes is what that batch is charged while
@@ -253,6 +263,7 @@ func (o *produceOperation) recycle() {
 	o.named.end()
 	o.broker, o.connection, o.timer = nil, nil, nil
 	o.transactionalID, o.compressedBytes, o.recordErrors, o.moveTimedOut = "", 0, 0, false
+	o.validatesSchemas, o.checkedBytes = false, 0
 	o.replied.Store(false)
 	producePool.Put(o)
 }

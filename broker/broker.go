@@ -24,6 +24,7 @@ import (
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/meta/schemacheck"
 )
 
 // Pool runs the handlers of class pool. Submit never blocks; false: the pool and
@@ -52,6 +53,8 @@ type Options struct {
 	TopicCreator meta.TopicCreator
 	// SchemaOwner may be nil.
 	SchemaOwner SchemaOwner
+	// Schemas is nil while the schema registry is off.
+	Schemas schemacheck.Validator
 	// Cluster is nil outside cluster mode.
 	Cluster *Cluster
 	// Trash keeps topics whose resources went away without a DeleteTopics request. nil opens the one of Store.
@@ -133,6 +136,7 @@ type Broker struct {
 	// shares serves the consumers of share groups; set by New.
 	shares      *sharefetch.Server
 	schemaOwner SchemaOwner
+	schemas     schemacheck.Validator
 	// reportingLag makes scrapes take turns, because each copies all committed offsets.
 	reportingLag sync.Mutex
 	// backlogs asks the leaders of partitions for ConsumerLag; set by New.
@@ -154,7 +158,7 @@ func New(o Options) (*Broker, error) {
 		Resources: o.Resources, Cluster: o.Cluster, Pool: o.Pool, DataPool: o.DataPool, Metrics: o.Metrics, Logger: o.Logger, Clock: time.Now,
 	}
 	b.memory = *o.Memory
-	b.schemaOwner = o.SchemaOwner
+	b.schemaOwner, b.schemas = o.SchemaOwner, o.Schemas
 	b.certificateUser = o.CertificateUser
 	b.users = o.Users
 	b.authenticates = make(map[string]bool)

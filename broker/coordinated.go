@@ -57,6 +57,7 @@ func (b *Broker) RegisterMetrics(r *obs.Registry) {
 	r.Collect((&trafficTotals{broker: b}).collect)
 	r.Collect(b.collectLag)
 	r.Collect(b.collectErrors)
+	r.Collect(b.collectInvalidRecords)
 	r.Collect(b.shares.Collect)
 }
 

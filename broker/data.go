@@ -27,6 +27,8 @@ type dataPart struct {
 	sessions  fetchSessions
 	purgatory purgatory.Purgatory
 	decoders  decoders
+	// invalidRecords has those that failed schema validation.
+	invalidRecords invalidRecords
 	// queuedProduces counts the requests in the queues of all connections.
 	queuedProduces atomic.Int64
 	// severalVolumes says that log.dirs spans several file systems or a network volume. One of them

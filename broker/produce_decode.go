@@ -63,11 +63,13 @@ func (d *decoders) acquire() { d.busy <- struct{}{} }
 func (d *decoders) release() { <-d.busy }
 
 // validateInline validates the compressed batches of a small request without waiting. It returns
-// false as soon as they exceed their budget. Uncompressed batches are left to appendBatch.
+// false as soon as they exceed their budget. Uncompressed batches are left to appendBatch, unless their
+// topic has schema validation.
 func (o *produceOperation) validateInline() bool {
-	if o.compressedBytes > validateInlineBytes {
+	if o.compressedBytes > validateInlineBytes || o.checkedBytes > validateInlinePlainBytes {
 		return false
 	}
+	defer o.endSchemaCheck()
 	o.budget = batch.Budget{LeftBytes: validateInlinePlainBytes, NoWait: true}
 	for i := range o.partitions {
 		if !o.validate(&o.partitions[i]) {
@@ -77,13 +79,20 @@ func (o *produceOperation) validateInline() bool {
 	return true
 }
 
-// validate checks a compressed batch, unless that has been done. It returns false if the batch
-// exceeds the budget of an event loop.
+// validate checks a batch that is compressed or has schemaRules, unless that has been done. It returns
+// false if the batch exceeds the budget of an event loop.
 func (o *produceOperation) validate(p *producePartition) bool {
-	if !p.needsCheck() || len(p.batch) < batch.HeaderBytes || batch.View(p.batch).Compression() == batch.None {
+	if !p.needsCheck() || len(p.batch) < batch.HeaderBytes {
 		return true
 	}
-	checked, err := p.state.Log.Validator().Check(p.batch, logstore.OriginClient, &o.budget)
+	if p.schemaRules == nil && batch.View(p.batch).Compression() == batch.None {
+		return true
+	}
+	var checked logstore.Checked
+	err := o.withSchemaCheck(p, func(v logstore.Validator) (err error) {
+		checked, err = v.Check(p.batch, logstore.OriginClient, &o.budget)
+		return err
+	})
 	switch {
 	case err == nil:
 		p.checked = checked
@@ -108,6 +117,7 @@ func (o *produceOperation) limitRecordErrors(err error) error {
 
 // decodeBatches validates or recodes every batch that needs it. It blocks.
 func (o *produceOperation) decodeBatches() {
+	defer o.endSchemaCheck()
 	for next := 0; next < len(o.partitions); {
 		var recoded *producePartition
 		next, recoded = o.decodeTurn(next)
@@ -159,7 +169,11 @@ func (o *produceOperation) decode(p *producePartition) (appendNow bool) {
 		return false
 	}
 	buffer := bufpool.Get(len(p.batch))
-	recoded, err := p.state.Log.Validator().Recode(buffer.B[:0], p.batch, &o.budget)
+	var recoded logstore.Checked
+	err := o.withSchemaCheck(p, func(v logstore.Validator) (err error) {
+		recoded, err = v.Recode(buffer.B[:0], p.batch, &o.budget)
+		return err
+	})
 	o.budget.LeftBytes -= len(p.batch)
 	if err != nil {
 		buffer.Release()
@@ -184,6 +198,6 @@ func (o *produceOperation) releaseBatch(p *producePartition) {
 		o.broker.memory.Requests.Release(int64(p.waitingBytes))
 		p.recodeBuffer, p.waitingBytes = nil, 0
 	}
-	p.batch, p.checked.Records, p.invalid = nil, nil, nil
+	p.batch, p.checked.Records, p.invalid, p.schemaRules = nil, nil, nil, nil
 	p.guard, p.unverified = 0, false
 }

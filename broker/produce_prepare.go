@@ -95,7 +95,7 @@ func (o *produceOperation) prepare() {
 	if o.transactionalID != "" && o.severalProducers() {
 		o.refuse(kerr.InvalidProducerIDMapping, "Transactional records contained more than one producer ID")
 	}
-	if o.compressedBytes > 0 && o.phase != produceDecoding && !o.validateInline() {
+	if (o.compressedBytes > 0 || o.validatesSchemas) && o.phase != produceDecoding && !o.validateInline() {
 		o.phase = produceDecoding
 	}
 }
@@ -145,8 +145,15 @@ func (o *produceOperation) preparePartition(p *producePartition) {
 	if len(one) < batch.HeaderBytes {
 		return // its validation refuses it
 	}
-	if batch.View(one).Compression() != batch.None {
+	compressed := batch.View(one).Compression() != batch.None
+	if compressed {
 		o.compressedBytes += len(one)
+	}
+	if rules := &l.Topic.Config; rules.ValidatesSchemas() {
+		p.schemaRules, o.validatesSchemas = rules, true
+		if !compressed && !rules.ChecksOnlySchemaIDs() {
+			o.checkedBytes += len(one)
+		}
 	}
 	if p.state.Log.Validator().WantsRecode(one) {
 		o.phase = produceDecoding

@@ -83,6 +83,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		Resources: s.resources, TopicCreator: s.admin.TopicCreator(), Trash: s.trash, VetRemoval: s.vetRemoval,
 		MirroredChanged: s.mirror.Wake,
 		SchemaOwner:     schemaOwner,
+		Schemas:         s.newSchemas(),
 		Users:           s.users,
 		Authorizer:      authorizer, Sasl: s.saslMechanisms(), CertificateUser: s.tlsPrincipal, Quotas: s.quotas, Throttled: newThrottleMetrics(s.registry),
 	})

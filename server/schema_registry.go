@@ -17,9 +17,11 @@ import (
 	"kaas/internal/limits"
 	"kaas/internal/loopback"
 	"kaas/meta/config"
+	"kaas/meta/schemacheck"
 	"kaas/registry"
 	"kaas/registry/rest"
 	"kaas/registry/state"
+	"kaas/registry/validation"
 )
 
 // schemaRequestTimeout bounds the arrival of a request, and again its work and its response.
@@ -49,8 +51,9 @@ func (s *Server) checkSchemaRegistry(context.Context) error {
 	return err
 }
 
-// startSchemas creates the operations that the REST API, the console and manifests share.
-func (s *Server) startSchemas(context.Context) error {
+// newSchemas creates the operations that the REST API, the console and manifests share. It returns the
+// validator for Produce, or nil while the registry is off.
+func (s *Server) newSchemas() schemacheck.Validator {
 	if !s.servesSchemas() {
 		return nil
 	}
@@ -59,6 +62,14 @@ func (s *Server) startSchemas(context.Context) error {
 		o.Authorizer = s.console.authorizer
 	}
 	s.schemas = registry.New(o)
+	return validation.New(s.schemas, s.schemaLog)
+}
+
+// startSchemas begins to count the registry's state.
+func (s *Server) startSchemas(context.Context) error {
+	if !s.servesSchemas() {
+		return nil
+	}
 	s.registry.Collect(s.addSchemaMetrics)
 	s.followSchemaMemory()
 	return nil

@@ -17,6 +17,8 @@ type Leadership struct {
 	meta.Leadership
 	// Partition is set exactly when State is LedHere. Epoch is not filled in then: the log has it.
 	Partition *Partition
+	// Topic is set by Find if the view has the topic.
+	Topic *Topic
 	// Clustered says that the partition is not served here and another broker may have it or take it,
 	// so the client should look for its leader.
 	Clustered bool
@@ -107,6 +109,7 @@ func (c *Catalog) Find(name PartitionName) (Leadership, *kerr.Error) {
 	image := c.images.Load()
 	if local := c.View().topicOf(name); local != nil {
 		l := local.leadership(image, name.Index)
+		l.Topic = local
 		if l.Clustered {
 			local.Demand.notePartition(name.Index)
 		}

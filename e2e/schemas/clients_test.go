@@ -95,17 +95,22 @@ func TestClientsReadEachOther(t *testing.T) {
 		})
 	}
 	t.Run("kaas consume reads", func(t *testing.T) { consumeAll(t, b, messages) })
+	t.Run("the broker validates", func(t *testing.T) { validateAll(t, b, messages) })
+}
+
+func (m message) record(topic string) *kgo.Record {
+	record := &kgo.Record{Topic: topic, Value: m.Value}
+	if len(m.Header) > 0 {
+		record.Headers = []kgo.RecordHeader{{Key: "__value_schema_id", Value: m.Header}}
+	}
+	return record
 }
 
 func consumeAll(t *testing.T, b *harness.Broker, messages []message) {
 	b.CreateTopic(t, "orders", 1, nil)
 	producer := b.Client(t)
 	for _, m := range messages {
-		record := &kgo.Record{Topic: "orders", Value: m.Value}
-		if len(m.Header) > 0 {
-			record.Headers = []kgo.RecordHeader{{Key: "__value_schema_id", Value: m.Header}}
-		}
-		testutil.Must(t, producer.ProduceSync(t.Context(), record).FirstErr())
+		testutil.Must(t, producer.ProduceSync(t.Context(), m.record("orders")).FirstErr())
 	}
 	lines := strings.Split(kaas(t, "consume", "orders", "-b", b.Address, "--from-beginning", "--exit", "-o", "json"), "\n")
 	if len(lines) != len(messages) {
