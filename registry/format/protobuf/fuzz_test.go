@@ -38,6 +38,7 @@ func FuzzText(f *testing.F) {
 	}
 	f.Add(proto3 + `message M { repeated AEntry a = 1 [(x).y = { z: -1 }];
 		message AEntry { option map_entry = true; string key = 1; M value = 2 [(confluent.field_meta).doc = ""]; } }`)
+	f.Add(proto3 + `package a-b.2; message 1M { map<string, a-b.2.1M> c-d = 1; enum E { 0X = 0; } optional E 2 = 2; }`)
 	f.Fuzz(checkAnyText)
 }
 

@@ -6,6 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"kaas/internal/testkit/testutil"
 	"kaas/registry/format"
 	"kaas/registry/format/protobuf/protofile"
@@ -94,5 +98,51 @@ func TestLaxNamesHideNoOtherFault(t *testing.T) {
 	testutil.Must(t, err)
 	if _, err := compiled.Runtime(); err == nil {
 		t.Error("the runtime takes two fields with one number")
+	}
+}
+
+// A schema with a lax name gets its descriptors in another way than all others.
+func TestALaxNameChangesNoOtherDescriptor(t *testing.T) {
+	t.Parallel()
+	describe := func(text string, references []format.Reference) string {
+		compiled, err := protofile.Compile(format.Input{Text: text, References: references})
+		testutil.Must(t, err)
+		files, err := compiled.Runtime()
+		testutil.Must(t, err)
+		file, err := files.FindFileByPath(protofile.RootName)
+		testutil.Must(t, err)
+		var out strings.Builder
+		var add func(protoreflect.MessageDescriptors)
+		add = func(messages protoreflect.MessageDescriptors) {
+			for i := range messages.Len() {
+				fields := messages.Get(i).Fields()
+				for j := range fields.Len() {
+					f := fields.Get(j)
+					fmt.Fprintln(&out, prototext.Format(protodesc.ToFieldDescriptorProto(f)), f.Kind(), f.TextName(),
+						f.HasPresence(), f.IsPacked(), f.IsMap(), f.Enum() != nil && f.Enum().IsClosed())
+				}
+				add(messages.Get(i).Messages())
+			}
+		}
+		add(file.Messages())
+		return out.String()
+	}
+	for _, text := range samples {
+		references := referencesOf(text)
+		equal(t, "the fields", describe(text+"\nmessage a-b {}", references), describe(text, references))
+	}
+}
+
+func TestRecordsAreCheckedUnderTheirLaxNames(t *testing.T) {
+	t.Parallel()
+	s, err := Parse(format.Input{Text: proto3 + "package shop-db; message 2_rows { string first-name = 1; }"})
+	testutil.Must(t, err)
+	checker, err := s.(*schema).Checker()
+	testutil.Must(t, err)
+	recordType, value, err := checker.Select([]byte("\x00\x0a\x01\xff"))
+	testutil.Must(t, err)
+	equal(t, "the name", recordType.Name(), "shop-db.2_rows")
+	if _, err := recordType.Check(value, 100); !strings.Contains(fmt.Sprint(err), "first-name") {
+		t.Errorf("a string that is not UTF-8 gives %v", err)
 	}
 }
