@@ -104,7 +104,7 @@ func (r *Registry) decodeWith(ctx context.Context, viewer *Viewer, at address, p
 	found, err := r.schemaAt(ctx, at)
 	// Why a schema cannot be compiled may quote it, so the viewer's rights come first.
 	if viewer != nil && err != errNoSchema && !errors.Is(err, ErrUnavailable) {
-		err = cmp.Or(viewer.check(ctx, at), err)
+		err = cmp.Or(viewer.check(ctx, r.client, at), err)
 	}
 	var decoded Decoded
 	if err == nil {

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
+
+	"github.com/twmb/franz-go/pkg/sr"
 )
 
 // InProcess returns a registry that calls the handler of the REST API without a connection.
@@ -52,14 +54,25 @@ func NewViewer(own *Registry) *Viewer { return &Viewer{own: own, checked: map[ad
 var errForbidden = errors.New("you may not describe a subject that has it or one of its references")
 
 // check downloads the schema and its references with the viewer's login, and compiles nothing.
-func (v *Viewer) check(ctx context.Context, at address) error {
+// shared is the client of the cache.
+func (v *Viewer) check(ctx context.Context, shared *sr.Client, at address) error {
 	err, known := v.checked[at]
 	if !known {
 		err = new(bundle).fetch(ctx, v.own.client, at)
 		if errors.Is(err, errNoSchema) || errors.Is(err, errDenied) {
-			err = errForbidden
+			err = explainRefusal(ctx, shared, at, err)
 		}
 		v.checked[at] = err
 	}
 	return err
+}
+
+// explainRefusal tells a hidden schema from one that was deleted after it was cached. A viewer gets
+// the same answer for both, so the ACLs are the cause only if the shared login gets another one.
+func explainRefusal(ctx context.Context, shared *sr.Client, at address, refusal error) error {
+	err := new(bundle).fetch(ctx, shared, at)
+	if errors.Is(err, ErrUnavailable) || err != nil && err.Error() == refusal.Error() {
+		return err
+	}
+	return errForbidden
 }
