@@ -89,6 +89,8 @@ type excerpt struct {
 	Size int
 	// Decoded names the schema or format of which Data is the JSON. Problem says why it is not decoded.
 	Decoded, Problem string `json:",omitempty"`
+	// Schema is set if a schema has decoded the bytes.
+	Schema *schemaUse `json:",omitempty"`
 }
 
 func excerptOf(data []byte, maxBytes int) excerpt {
@@ -117,6 +119,7 @@ func fieldExcerpt(f *records.Field, raw bool, maxBytes int) excerpt {
 	switch d := f.Decoded; {
 	case d != nil && d.SchemaID != 0:
 		e.Decoded = fmt.Sprintf("%s, schema %d", d.Format, d.SchemaID)
+		e.Schema = &schemaUse{ID: int32(d.SchemaID), GUID: d.GUID}
 	case d != nil:
 		e.Decoded = d.Format + " format"
 	case errors.Is(f.Problem, serde.ErrUnavailable):

@@ -18,7 +18,7 @@ type page struct {
 	// Filter is the page that the filter field leads to.
 	Filter  string
 	Actions []fact
-	// Form stands above the content, and Confirm below it.
+	// Form stands above the content, and Confirm below the tables.
 	Form, Confirm *form
 	// Static pages are not updated.
 	Static  bool
@@ -51,6 +51,7 @@ func (c *Console) route(path string) func(*page) error {
 		"/brokers": c.brokers, "/resources": c.resources, "/denials": c.denials, "/transactions": c.transactions, "/configuration": c.configuration,
 		"/users": c.users, "/acls": c.acls, "/quotas": c.quotas, "/trash": c.trash, "/produce": c.produce, "/reset": c.resetGroup, "/restore": c.restore,
 		"/mirror": c.mirror, "/schemas": c.schemaPage(c.subjects), "/subject": c.schemaPage(c.subject), "/difference": c.schemaPage(c.difference),
+		"/schema": c.schemaPage(c.schemaByID),
 	}[path]
 }
 

@@ -50,6 +50,7 @@ func (c *Console) messages(p *page) error {
 	if err := c.awaitMessages(p, found.Messages); err != nil {
 		return err
 	}
+	c.findVersions(p, name, found.Messages)
 	p.Browser = &browser{Title: "All partitions", Format: p.Query.Get("format"), Messages: found.Messages}
 	if len(q.Spans) == 1 {
 		p.Browser.Title = fmt.Sprint("Partition ", q.Spans[0].Partition)

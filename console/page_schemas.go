@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -83,14 +82,23 @@ func (c *Console) subjects(ctx context.Context, p *page) error {
 	if err != nil {
 		return err
 	}
-	subject := func(v *state.Version) string { return v.Subject }
-	p.Tables = []*table{pagedTable("schemas", "", p.Query, matching(slices.Collect(latest), p.Query, subject),
-		textColumn("Subject", subject).linked(func(v *state.Version) string { return link("subject", "name", v.Subject) }),
+	p.Form = lookupForm(nil)
+	rows := matching(slices.Collect(latest), p.Query, subjectOf)
+	p.Tables = []*table{pagedTable("schemas", "", p.Query, rows, subjectColumns()...).
+		ifEmpty(p.noMatchOr(p.noneOr("No schemas yet. Register one with kaas schemas register.")))}
+	return nil
+}
+
+func subjectOf(v *state.Version) string { return v.Subject }
+
+// subjectColumns are for the latest version of each subject.
+func subjectColumns() []column[*state.Version] {
+	return []column[*state.Version]{
+		textColumn("Subject", subjectOf).linked(func(v *state.Version) string { return link("subject", "name", v.Subject) }),
 		schemaTypeColumn(),
 		numberOf("Latest version", func(v *state.Version) int32 { return v.Number }),
 		schemaIDColumn(),
-	).ifEmpty(p.noMatchOr(p.noneOr("No schemas yet. Register one with kaas schemas register.")))}
-	return nil
+	}
 }
 
 // versionsOf returns the versions of the page's subject, the latest first. There is at least one.
@@ -150,6 +158,7 @@ func (c *Console) subject(ctx context.Context, p *page) error {
 	p.Facts = []fact{
 		{Title: "Version", Value: fmt.Sprint(shown.Number) + toneIf(at == 0, " (latest)")},
 		{Title: "Id", Value: fmt.Sprint(shown.Schema.ID)},
+		{Title: "Context", Value: contextLabel(shown.Schema.Context)},
 		{Title: "Type", Value: string(shown.Schema.Type)},
 		{Title: "Compatibility", Value: config.Level},
 	}
@@ -211,29 +220,19 @@ func (c *Console) difference(ctx context.Context, p *page) error {
 	if err != nil {
 		return err
 	}
+	if changes := otherChanges(before.Schema, after.Schema); len(changes) > 0 {
+		p.Tables = []*table{pagedTable("changes", "Changes beside the text", p.Query, changes,
+			textColumn("Part", func(c schemaChange) string { return c.kind }),
+			textColumn("Name", func(c schemaChange) string { return c.name }),
+			textColumn(fmt.Sprint("Version ", before.Number), func(c schemaChange) string { return c.before }),
+			textColumn(fmt.Sprint("Version ", after.Number), func(c schemaChange) string { return c.after }))}
+	}
 	if max(strings.Count(texts[0], "\n"), strings.Count(texts[1], "\n")) > limits.ConsoleComparedLines {
 		p.notice("A schema has more than %s lines. Compare the output of kaas schemas show instead.",
 			formatCount(limits.ConsoleComparedLines))
 		return nil
 	}
-	for _, part := range otherDifferences(before.Schema, after.Schema) {
-		p.notice("The versions also differ in their %s.", part)
-	}
 	title := fmt.Sprintf("From version %d to version %d", before.Number, after.Number)
 	p.Listing = diffListing(title, splitLines(texts[0]), splitLines(texts[1]))
 	return nil
-}
-
-// otherDifferences names what differs beside the texts.
-func otherDifferences(a, b *state.Schema) (parts []string) {
-	if !slices.Equal(a.References, b.References) {
-		parts = append(parts, "references")
-	}
-	if !reflect.DeepEqual(a.Metadata, b.Metadata) {
-		parts = append(parts, "metadata")
-	}
-	if !reflect.DeepEqual(a.RuleSet, b.RuleSet) {
-		parts = append(parts, "rules")
-	}
-	return parts
 }

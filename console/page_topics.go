@@ -113,6 +113,9 @@ func (c *Console) topic(p *page) error {
 		pagedTable("groups", "Groups", p.Query, byLag(p.visibleGroups(groups)), groupColumns()...).ifEmpty(p.noneOr("No group has committed an offset of this topic.")),
 		c.configTable(p, topic),
 	}
+	if subjects := c.subjectsOfTopic(p, name); subjects != nil {
+		p.Tables = slices.Insert(p.Tables, 0, subjects)
+	}
 	history := c.snapshot().history
 	p.plotThroughput(history, func(at *point) rates { return at.ratesOf(name) })
 	p.plot("Records per second", history, 1000, formatShort, series{"in", func(at *point) float64 { return at.ratesOf(name).recordsIn }})

@@ -87,9 +87,9 @@ func (p *page) liveView() g.Node {
 		g.If(len(p.Facts) > 0, h.Dl(h.Class("facts"), g.Map(p.Facts, fact.view))),
 		g.If(len(p.Plots) > 0, h.Div(h.Class("plots"), g.Map(p.Plots, plot.view))),
 		g.If(len(p.Pair) > 0, h.Div(h.Class("pair"), g.Map(p.Pair, (*table).view))),
-		g.Iff(p.Listing != nil, p.Listing.view),
 		g.Map(p.Tables, (*table).view),
 		g.Iff(p.Confirm != nil, p.Confirm.view),
+		g.Iff(p.Listing != nil, p.Listing.view),
 		g.Iff(p.Browser != nil, p.Browser.view),
 	)
 }

@@ -2,11 +2,14 @@ package console
 
 import (
 	"encoding/hex"
+	"fmt"
 	"strconv"
 	"time"
 
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
+
+	"kaas/registry/state"
 )
 
 // consoleLineBytes is how much of a key or value the row of a message has.
@@ -80,6 +83,17 @@ func (e excerpt) notesView() g.Node {
 	}
 	return g.Group{
 		note(e.Size < 0, "null"), note(e.Size == 0, "empty"), note(e.Cut(), "the first %d of %d bytes", len(e.Data), e.Size),
-		note(e.Decoded != "", "%s", e.Decoded), note(e.Problem != "", "not decoded: %s", visible(e.Problem)),
+		note(e.Decoded != "", "%s", e.Decoded), e.Schema.view(),
+		note(e.Problem != "", "not decoded: %s", visible(e.Problem)),
 	}
+}
+
+// view is empty unless the built-in registry has told the version.
+func (u *schemaUse) view() g.Node {
+	if u == nil || u.version == nil {
+		return nil
+	}
+	context, name := state.Split(u.version.Subject)
+	text := fmt.Sprintf("version %d of %s, in the %s context", u.version.Number, name, contextLabel(context))
+	return h.A(h.Href(versionLink(u.version)), nameText(text+toneIf(u.version.Deleted, " (soft-deleted)")))
 }

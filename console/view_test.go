@@ -7,12 +7,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kaas/registry/state"
 )
 
 // pageOf has every part of a page, with text in every place.
 func pageOf(text string) *page {
 	query := url.Values{"q": {text}}
 	to, bytes := withQuery("", query), excerptOf([]byte(text), 100)
+	decoded := excerpt{Data: bytes.Data, Size: 1000, Decoded: text, Problem: text}
+	decoded.Schema = &schemaUse{version: &state.Version{Subject: ":." + text + ":" + text}}
 	cells := []cell{{Text: text}, {Text: text, Link: to, Sorted: text, Numeric: true}, {Text: text, Tone: text}}
 	facts := []fact{{text, text, to, text}, {Title: text, Value: text}}
 	forms := newForm(to, text, nil, field{Name: text, Value: text, Kind: hiddenField}, field{Label: text, Hint: text, Value: text},
@@ -25,7 +29,7 @@ func pageOf(text string) *page {
 		Listing: &listing{ID: text, Title: text, Summary: text, Lines: []listingLine{{text: text}, {kind: addedLine, text: text}}, Cut: true},
 		Browser: &browser{Title: text, Status: text, Empty: text, Continue: to, Follow: to, Tail: to, Notices: []string{text}, Format: "text", Links: facts, Messages: []message{
 			{Problem: text},
-			{Key: bytes, Value: excerpt{bytes.Data, 1000, text, text}, Headers: [][2]excerpt{{bytes, bytes}}, MoreHeaders: 1},
+			{Key: bytes, Value: decoded, Headers: [][2]excerpt{{bytes, bytes}}, MoreHeaders: 1},
 			{Key: excerpt{Size: -1}, Value: excerpt{Size: -1}, Headers: [][2]excerpt{{}}},
 		}},
 	}

@@ -76,7 +76,44 @@ func TestConsoleShowsAndUsesOnlyTheViewersSchemas(t *testing.T) {
 	pageHas(t, c.page(200, messages, "User", "bob", "Host", "other.example"), "{&#34;amount&#34;:7}", "!salary", "schema 2: you may not describe", "schema 3: you may not describe")
 	pageHas(t, c.page(200, messages+"&search=salary", "User", "bob", "Host", "other.example"), "0 found")
 	pageHas(t, c.page(200, "/console/schemas", "User", "bob", "Host", "other.example"), "orders-value", "!pay-value")
+	pageHas(t, c.page(404, "/console/schema?id=2", "User", "bob", "Host", "other.example"), "that you may describe", "!pay-value")
 	for _, path := range []string{"subject?name=pay-value", "difference?name=pay-value", "subject?name=absent"} {
 		pageHas(t, c.page(403, "/console/"+path, "User", "bob", "Host", "other.example"), "User:bob is denied", "!salary")
 	}
+}
+
+func TestConsoleLinksToSchemasUntilTheyAreDeleted(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, t.TempDir(), strings.Fields(consoleWithSchemas)...)
+	c.fill("orders", 0, nil)
+	c.fill("bare", 0, nil)
+	const subject = ":.team:orders-value"
+	for _, other := range []string{"orders-eu-value", "orders-shop.Refund"} {
+		c.addSchema(registry.Manifest{Subject: other, Schema: recordSchema("Other", "x", "string")})
+	}
+	inTeam := c.addSchema(registry.Manifest{Subject: subject, Schema: recordSchema("Order", "amount", "long")})
+	version, err := c.schemas.Version(t.Context(), registry.Caller{Trusted: true}, subject, 1, false)
+	testutil.Must(t, err)
+	guid := version.Schema.GUID
+	c.produce(c.newClient(), kgo.StringRecord(inTeam+"\x0e"), &kgo.Record{
+		Value: []byte{0x10}, Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: append([]byte{1}, guid[:]...)}},
+	})
+	pageHas(t, c.page(200, "/console/topic?name=orders"), ">"+subject+"<", ">orders-shop.Refund<", "!orders-eu-value")
+	pageHas(t, c.page(200, "/console/topic?name=bare"), `!id="subjects"`)
+
+	const messages, linked = "/console/messages?name=orders", `version=1">version 1 of orders-value, in the .team context<`
+	testutil.Await(t, "both records have a link", func() bool { return strings.Count(c.page(200, messages), linked) == 2 })
+	pageHas(t, c.page(200, "/console/schema?id=1"), "several schemas", subject, "orders-eu-value", `!id="schema"`)
+	pageHas(t, c.page(200, "/console/schema?id=:.:1"), "orders-eu-value", "!"+subject, "Other")
+	pageHas(t, c.page(200, "/console/schema?id="+guid.String()), subject, "amount", "!orders-eu-value")
+	pageHas(t, c.page(400, "/console/schema?id=%3Cb%3E"), "neither an id", "!<b>")
+	c.page(404, "/console/schema?id=99")
+
+	_, err = c.schemas.DeleteSubject(t.Context(), registry.Caller{Trusted: true}, subject, false)
+	testutil.Must(t, err)
+	pageHas(t, c.page(200, messages), `"schema?id=%3A.team%3A1">version 1 of orders-value, in the .team context (soft-deleted)<`)
+	pageHas(t, c.page(200, "/console/schema?id=:.team:1"), "soft-deleted", "amount")
+	_, err = c.schemas.DeleteSubject(t.Context(), registry.Caller{Trusted: true}, subject, true)
+	testutil.Must(t, err)
+	pageHas(t, c.page(200, messages+"&from=1"), "the registry has no such schema", "!you may not")
 }

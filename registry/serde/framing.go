@@ -113,6 +113,6 @@ func (r *Registry) decodeWith(ctx context.Context, viewer *Viewer, at address, p
 	if err != nil {
 		return Decoded{}, fmt.Errorf("schema %v: %w", at, err)
 	}
-	decoded.SchemaID = found.id
+	decoded.SchemaID, decoded.GUID = found.id, at.guid
 	return decoded, nil
 }

@@ -63,6 +63,8 @@ type Decoded struct {
 	// Format is avro, protobuf or json.
 	Format   string
 	SchemaID int
+	// GUID is set if the record names its schema by it.
+	GUID string
 	// MessageType is the full name of a Protobuf message.
 	MessageType string
 	JSON        []byte
