@@ -74,6 +74,8 @@ func (c *Console) conclude(p *page, request string, change map[string]any, r rep
 		result, p.status = kerr.TypedErrorForCode(r.Outcome.Code).Message, http.StatusConflict
 		p.notice("%s", r.Outcome.failure())
 	}
+	// After a retriable error such as REQUEST_TIMED_OUT, a record may still become visible.
+	p.mayHaveChanged = p.status != http.StatusConflict || kerr.IsRetriable(kerr.ErrorForCode(r.Outcome.Code))
 	c.Audit(p.Principal, p.Host, config.HTTPListener, request, change, result)
 	return result == "NONE"
 }

@@ -146,6 +146,7 @@ type Console struct {
 	builtIn func() (*serde.Registry, error)
 
 	sampler      sampler
+	changes      recentChanges
 	lags         cached[[]lag.Group]
 	problems     cached[resourceProblems]
 	latencyTimer *time.Timer
@@ -217,7 +218,7 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, caller Caller) e
 		http.NotFound(w, r)
 		return nil
 	}
-	return c.servePage(w, r, caller, build)
+	return c.servePage(w, r, caller, c.changes.once(build))
 }
 
 func (c *Console) render(ctx context.Context, p *page, build func(*page) error) (body []byte, err error) {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"crypto/rand"
 	"net/url"
 	"strconv"
 
@@ -13,7 +14,13 @@ type form struct {
 	Action, Button string
 	Changes        bool
 	Fields         []field
+	// Previews says that the button only asks for a preview. The change is made by a second form with
+	// Confirms, which is only a button: it sends the first one, with what its fields have at that time.
+	Previews, Confirms bool
 }
+
+// previewField is sent by the button of a form with Previews. It is also the id of that form.
+const previewField = "previewing"
 
 type fieldKind int
 
@@ -42,12 +49,21 @@ func newForm(action, button string, sent url.Values, fields ...field) *form {
 	return &form{Action: action, Button: button, Fields: fields}
 }
 
-func (f *form) changing() *form { f.Changes = true; return f }
+func (f *form) changing() *form {
+	f.Changes = true
+	f.Fields = append(f.Fields, field{Name: tokenField, Kind: hiddenField, Value: rand.Text()})
+	return f
+}
 
 func (f *form) view() g.Node {
-	return h.Form(h.Class("card fields"), h.Action(f.Action), g.If(f.Changes, h.Method("post")),
+	if f.Confirms {
+		return h.Div(h.Class("card fields"), h.Button(h.Class("primary"), h.FormAttr(previewField), nameText(f.Button)))
+	}
+	return h.Form(h.Class("card fields"), h.Action(f.Action),
+		g.If(f.Changes, h.Method("post")),
+		g.If(f.Previews, h.ID(previewField)),
 		g.Map(f.Fields, field.view),
-		h.Button(g.If(f.Changes, h.Class("primary")), nameText(f.Button)),
+		h.Button(g.If(f.Changes && !f.Previews, h.Class("primary")), g.If(f.Previews, h.Name(previewField)), nameText(f.Button)),
 	)
 }
 

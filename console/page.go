@@ -39,6 +39,8 @@ type page struct {
 	offersChanges bool
 	mirrors       bool
 	hasSchemas    bool
+	// mayHaveChanged says that a change was made, or that its result is not known.
+	mayHaveChanged bool
 	// held is the memory of the page.
 	held *budget.Holding
 }

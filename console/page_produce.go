@@ -44,6 +44,14 @@ func (c *Console) produce(p *page) error {
 		field{Name: "partition", Label: "Partition", Hint: "by key", Size: 8},
 		field{Name: "headers", Label: "Headers", Hint: "name=value, one on each line", Kind: linesField, Size: 2},
 		field{Name: "value", Label: "Value", Kind: linesField, Size: 8}).changing()
+	if p.Posted == nil && p.Query.Has("offset") {
+		p.Form.Action = withQuery("produce", p.Query)
+	}
+	// The second click of a double click may hit the empty form that follows the first.
+	if p.Query.Has("offset") && p.Posted != nil && p.Posted.Get("key")+p.Posted.Get("headers")+p.Posted.Get("value") == "" {
+		p.notice("The form was empty, so no further message was produced. Choose Produce again for an empty message.")
+		p.Posted = nil
+	}
 	if p.Posted == nil {
 		p.showProduced(name, len(topic.Partitions))
 		return nil

@@ -59,6 +59,11 @@ func (c *Console) resetGroup(p *page) error {
 	if len(topics) == 0 {
 		return p.refuse(http.StatusConflict, "The group has no offsets in a topic that you may read.")
 	}
+	if p.Posted.Has(previewField) {
+		p.redirect = link("reset", "name", id, "topic", p.Posted.Get("topic"), "to", p.Posted.Get("to"))
+		return nil
+	}
+	p.refuseEditedPreview("topic", "to")
 	p.Form = newForm("reset", "Preview", p.Query, field{Name: "name", Kind: hiddenField},
 		field{Name: "topic", Label: "Topic", Options: slices.Compact(topics)},
 		field{Name: "to", Label: "To", Hint: "earliest, latest, an offset, 2h or 2026-01-31 12:00", Wide: true})
@@ -85,6 +90,21 @@ func (c *Console) resetGroup(p *page) error {
 		p.redirect = link("group", "name", id)
 	}
 	return nil
+}
+
+// refuseEditedPreview turns a change into a new preview if one of these fields was edited after the last one.
+func (p *page) refuseEditedPreview(fields ...string) {
+	edited := false
+	for _, name := range fields {
+		if p.Posted.Has(name) && p.Posted.Get(name) != p.Query.Get(name) {
+			p.Query.Set(name, p.Posted.Get(name))
+			edited = true
+		}
+	}
+	if edited {
+		p.Posted, p.status = nil, http.StatusConflict
+		p.notice("Nothing was changed, because the fields were edited after the preview. Check the new preview.")
+	}
 }
 
 func (c *Console) previewReset(p *page, group *lag.Group, topic *meta.Topic) (err error) {
@@ -125,9 +145,12 @@ func (c *Console) previewReset(p *page, group *lag.Group, topic *meta.Topic) (er
 	if err != nil {
 		return p.refuse(http.StatusServiceUnavailable, "Cannot preview: %v.", p.cause(err))
 	}
-	p.Confirm = newForm(link("reset", "name", group.ID, "topic", topic.Name), "Reset the offsets", nil,
+	p.Form.Action = link("reset", "name", group.ID, "topic", topic.Name, "to", p.Query.Get("to"))
+	p.Form.Fields = append(p.Form.Fields,
 		field{Name: "id", Kind: hiddenField, Value: topic.ID.String()},
-		field{Name: "offsets", Kind: hiddenField, Value: cursorOf(rows, func(r resetRow) int64 { return r.new })}).changing()
+		field{Name: "offsets", Kind: hiddenField, Value: cursorOf(rows, func(r resetRow) int64 { return r.new })})
+	p.Form.changing().Previews = true
+	p.Confirm = &form{Button: "Reset the offsets", Confirms: true}
 	p.Tables = []*table{pagedTable("preview", "Preview of a reset to "+to, p.Query, rows,
 		countColumn("Partition", func(r resetRow) int64 { return int64(r.partition) }),
 		countColumn("Committed", func(r resetRow) int64 { return r.current }),

@@ -222,3 +222,46 @@ func TestConsoleExplainsAccess(t *testing.T) {
 	pageHas(t, local.get(200, "/console/trash"), "<td>removed</td>", "!>Restore<")
 	pageHas(t, ann.get(200, "/console/trash"), "!<td>removed")
 }
+
+// tokenIn returns the field by which the console knows a form that is sent twice.
+func tokenIn(page string) string {
+	return "once=" + regexp.MustCompile(`name="once" value="([^"]*)"`).FindStringSubmatch(page)[1]
+}
+
+func TestConsoleMakesEachChangeOnceAndAsShown(t *testing.T) {
+	t.Parallel()
+	c, log := startAudited(t, aclSettings(t, "http.console.changes.enable=true")...)
+	id := c.fill("orders", 5, map[string]*string{"retention.ms": new("-1")})
+	c.commit("orders", 4)
+	root := c.visitor(otherHost, "root:listed")
+	twice := func(path, form string) string {
+		first := root.post(303, path, form)
+		if second := root.post(303, path, form); second != first {
+			t.Errorf("%s leads to %s, and then to %s", path, first, second)
+		}
+		return first
+	}
+	const produce = "produce?name=orders"
+	result := twice(produce, "value=x&"+tokenIn(root.get(200, "/console/"+produce)))
+	token := tokenIn(root.get(200, "/console/"+result))
+	pageHas(t, root.post(200, result, "value=&"+token), "offset 5 of", "The form was empty")
+	pageHas(t, twice(result, "value=x&"+token), "offset=6")
+
+	const reset = "reset?name=readers&topic=orders&to=1"
+	preview := root.get(200, "/console/"+reset)
+	form := confirmation(preview) + "&" + tokenIn(preview) + "&topic=orders"
+	pageHas(t, root.post(409, reset, form+"&to=2"), "edited after the preview", "goes back by 2<")
+	pageHas(t, root.post(303, reset, form+"&to=3&previewing="), "to=3")
+	c.mustHaveCommitted("orders", 4)
+	twice(reset, form+"&to=1")
+
+	c.moveToTrash("orders")
+	restore := "restore?id=" + id.String()
+	twice(restore, tokenIn(root.get(200, "/console/"+restore)))
+	c.awaitTopic("orders", id, 7)
+	for request, want := range map[string]int{"Produce": 2, "ResetOffsets": 1, "RestoreTopic": 1} {
+		if got := strings.Count(log.String(), `"listener":"http","request":"`+request+`"`); got != want {
+			t.Errorf("%s ran %d times, want %d", request, got, want)
+		}
+	}
+}

@@ -1,5 +1,5 @@
 // The broker renders every page, and pages work without this module. It adds live updates,
-// filtering while typing, the theme switch and the "/" key.
+// filtering while typing, the theme switch, the "/" key and a guard against double clicks.
 
 const refreshMs = 5000;
 const byId = (id) => document.getElementById(id);
@@ -64,6 +64,27 @@ function schedule(delayMs) {
     else load();
   }, delayMs);
 }
+
+// sendOnce holds back repeats of a change. The broker ignores them too, but another one may get them.
+function sendOnce(form) {
+  let sentAt = -Infinity;
+  form.addEventListener("submit", (event) => {
+    if (event.timeStamp - sentAt < 2 * refreshMs) event.preventDefault();
+    else sentAt = event.timeStamp;
+  });
+  // The second click may arrive on the page that the first one has opened.
+  addEventListener("click", (event) => {
+    if (event.detail > 1 && event.target.closest("button")?.form === form) event.preventDefault();
+  });
+  // After Back, sending the form is a new change.
+  addEventListener("pageshow", (event) => {
+    if (!event.persisted) return;
+    sentAt = -Infinity;
+    form.elements.once.value = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  });
+}
+
+document.querySelectorAll("form[method=post]").forEach(sendOnce);
 
 if (pause) {
   pause.hidden = false;
