@@ -20,7 +20,8 @@ const consoleMergedPartitions = 1000
 //
 //	after    a cursor; read forward from it
 //	before   a cursor; read backward from it
-//	tail     read backward from the ends down to after
+//	tail     the topic's id; this is a step of a live tail, which reads forward from after
+//	since    when the tail's first page was read, in milliseconds
 //
 // A cursor has an offset for each partition of the page.
 
@@ -45,10 +46,8 @@ func formQuery(query url.Values) url.Values {
 	return kept
 }
 
-func parseMessageQuery(query url.Values, partitions int) (q messageQuery, err error) {
-	if q.Search, err = parseSearch(query.Get("by"), query.Get("search")); err != nil {
-		return q, err
-	}
+func parseMessageQuery(query url.Values, search records.Query, partitions int) (q messageQuery, err error) {
+	q.Search = search
 	first := int32(0)
 	if text := strings.TrimSpace(query.Get("partition")); text != "" && text != "all" {
 		if first, err = parsePartition(text, partitions); err != nil {
@@ -65,9 +64,14 @@ func parseMessageQuery(query url.Values, partitions int) (q messageQuery, err er
 			return q, err
 		}
 	}
-	q.Raw, q.Backward = query.Get("format") == "hex", query.Has("tail") || query.Has("before") || from == "" && !query.Has("after")
+	q.Raw, q.Backward = query.Get("format") == "hex", query.Has("before") || from == "" && !query.Has("after")
 	if q.Backward {
 		offset, q.TimeMs = unset, nil
+	}
+	if query.Has("tail") {
+		// A partition that had failed on the first page has no offset, and begins at that page's time.
+		sinceMs, _ := strconv.ParseInt(query.Get("since"), 10, 64) // anything else is 0
+		offset, q.TimeMs, q.Backward = unset, new(max(sinceMs, 0)), false
 	}
 	lows, lowErr := parseCursor(query.Get("after"), partitions, offset)
 	highs, highErr := parseCursor(query.Get("before"), partitions, unset)
@@ -75,6 +79,9 @@ func parseMessageQuery(query url.Values, partitions int) (q messageQuery, err er
 		return q, errors.New("the position in the link is damaged; choose Show to start again")
 	}
 	for i := range lows {
+		if query.Has("tail") && i > strings.Count(query.Get("after"), ".") {
+			lows[i] = 0 // the partition is newer than the cursor
+		}
 		q.Spans = append(q.Spans, span{Partition: first + int32(i), Low: lows[i], High: highs[i], From: lows[i]})
 	}
 	return q, nil
@@ -82,26 +89,53 @@ func parseMessageQuery(query url.Values, partitions int) (q messageQuery, err er
 
 var (
 	// fieldCondition begins as value.amount > 100 does.
-	fieldCondition = regexp.MustCompile(`^[\s(!]*(value|key|headers)[.\[]\S*\s*(==|!=|<|>)`)
-	filterVariable = regexp.MustCompile(`\b(value|key|headers|topic|partition|offset|timestamp)\b`)
-	filterOperator = regexp.MustCompile(`==|!=|[<>(]| in `)
+	fieldCondition = regexp.MustCompile(`^[\s(!]*(value|key|headers)[.\[]\S*\s*(=|!=|<|>)`)
+	filterVariable = regexp.MustCompile(`(?i)\b(value|key|headers|topic|partition|offset|timestamp)\b`)
+	filterOperator = regexp.MustCompile(`[=<>(]| in `)
+	// filterLike begins with a field, or compares a name with something.
+	filterLike = regexp.MustCompile(`^[\s(!]*((value|key|headers)[.\[]|[\w.]+(\s*(==|!=|<|>)|\s+=))`)
 )
 
-// isFilter also takes a broken comparison of a field for a filter, so that its error is shown.
-func isFilter(text string) bool {
-	if !filterVariable.MatchString(text) || !filterOperator.MatchString(text) {
-		return false
+// chooseSearch decides between text and filter. A broken comparison of a field is a filter, so that it is
+// refused. For other text that may be meant as a filter, doubt says why it is none.
+func chooseSearch(text string) (by string, doubt error) {
+	condition := filterVariable.MatchString(text) && filterOperator.MatchString(text)
+	if !condition && !filterLike.MatchString(text) {
+		return "text", nil
 	}
 	_, err := records.CompileQuery(records.Query{Filter: text}, consoleDecodeBytes)
-	return err == nil || fieldCondition.MatchString(text)
+	if err == nil && condition || fieldCondition.MatchString(text) {
+		return "filter", nil
+	}
+	return "text", err
+}
+
+// searchMethods are the choices of the field By, as the page names them.
+var searchMethods = map[string]string{
+	"text": "as text", "regex": "as a regular expression", "key": "as a key", "header": "as a header", "filter": "as a filter",
+}
+
+// readSearch returns the search of the form, and says how it was read.
+func (p *page) readSearch() (q records.Query, method string, err error) {
+	by, text := p.Query.Get("by"), p.Query.Get("search")
+	automatic := by == "" || by == "auto"
+	var doubt error
+	if automatic {
+		by, doubt = chooseSearch(text)
+	}
+	q, err = parseSearch(by, text)
+	switch {
+	case err != nil && automatic && by == "filter":
+		err = fmt.Errorf("%w. The search was read as a filter; to find it as text, choose text under By", err)
+	case err == nil && doubt != nil:
+		p.notice("The search was read as text, because it is no valid filter. The error in %v.", doubt)
+	}
+	return q, toneIf(!q.IsEmpty(), "searched "+searchMethods[by]), err
 }
 
 func parseSearch(by, text string) (q records.Query, _ error) {
-	if (by == "" || by == "auto") && isFilter(text) {
-		by = "filter"
-	}
 	switch by {
-	case "", "auto", "text":
+	case "text":
 		q.Text, q.IgnoreCase = text, true
 	case "regex":
 		q.Regexp = text

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"kaas/auth"
 	"kaas/console/records"
@@ -19,14 +20,19 @@ import (
 // browser is the result of the messages page.
 type browser struct {
 	Title, Format, Status, Empty string
-	Messages                     []message
-	Notices                      []string
-	Links                        []fact
+	// Method says how the search was read.
+	Method   string
+	Messages []message
+	Notices  []string
+	Links    []fact
 	// Progress is the part of the offsets that a search has passed, or nil.
 	Progress *float64
 	// Continue is the next step of a search that is not finished, and so is Follow unless the search pauses.
 	// Tail asks for the messages after these.
 	Continue, Follow, Tail string
+	// TailState is set for a step of a tail, and Behind if there are more messages already.
+	TailState string
+	Behind    bool
 }
 
 func (c *Console) messages(p *page) error {
@@ -42,16 +48,22 @@ func (c *Console) messages(p *page) error {
 	}
 	p.offerProduce(name)
 	p.Form = messagesForm(p.Query)
-	q, err := parseMessageQuery(p.Query, len(topic.Partitions))
-	if err != nil {
+	tailing := p.Query.Has("tail")
+	if tailing && p.Query.Get("tail") != topic.ID.String() {
+		return p.refuse(http.StatusConflict, "The topic was deleted, and another one has its name. Choose Show to read that.")
+	}
+	search, method, searchErr := p.readSearch()
+	q, err := parseMessageQuery(p.Query, search, len(topic.Partitions))
+	if err = cmp.Or(searchErr, err); err != nil {
 		return p.refuse(http.StatusBadRequest, "Cannot show messages: %v.", err)
 	}
+	began := time.Now()
 	found := c.gatherMessages(p.Caller, topic, q)
 	if err := c.awaitMessages(p, found.Messages); err != nil {
 		return err
 	}
 	c.findVersions(p, name, found.Messages)
-	p.Browser = &browser{Title: "All partitions", Format: p.Query.Get("format"), Messages: found.Messages}
+	p.Browser = &browser{Title: "All partitions", Format: p.Query.Get("format"), Method: method, Messages: found.Messages}
 	if len(q.Spans) == 1 {
 		p.Browser.Title = fmt.Sprint("Partition ", q.Spans[0].Partition)
 	}
@@ -59,7 +71,16 @@ func (c *Console) messages(p *page) error {
 	if failed == len(q.Spans) && len(found.Messages) == 0 {
 		p.status = http.StatusServiceUnavailable
 	}
+	if tailing {
+		p.Browser.describeTail(p.Query, &q, found)
+		return nil
+	}
 	p.Browser.describe(p.Query, &q, found, failed > 0)
+	// Only the first page has the ends at which a tail must begin. They move on between the steps of a search.
+	if q.Backward && !p.Query.Has("before") {
+		ends := cursorOf(found.Spans, func(s span) int64 { return s.From })
+		p.Browser.Tail = withQuery("", formQuery(p.Query), "tail", topic.ID.String(), "since", fmt.Sprint(began.UnixMilli()), "after", ends)
+	}
 	return nil
 }
 
@@ -164,47 +185,84 @@ func (p *page) noticeSpans(found *messagePage) (failed int) {
 	return failed
 }
 
-// describe sets the status and the links. The counts of a search travel in the links from step to step.
-func (b *browser) describe(query url.Values, q *messageQuery, page *messagePage, failed bool) {
-	total := func(name string, more int64) int64 {
-		before, _ := strconv.ParseInt(query.Get(name), 10, 62) // anything else is 0
-		return max(before, 0) + more
+// addCount adds to a count that travels in the links from step to step.
+func addCount(query url.Values, name string, more int64) int64 {
+	before, _ := strconv.ParseInt(query.Get(name), 10, 62) // anything else is 0
+	return max(before, 0) + more
+}
+
+// noticeUnsearched says which records a search may have missed, and returns the counts for the next step.
+func (b *browser) noticeUnsearched(query url.Values, page *messagePage) (counts []string) {
+	undecided := addCount(query, "undecided", page.Undecided)
+	counts = []string{"undecided", fmt.Sprint(undecided)}
+	if undecided > 0 {
+		b.Notices = append(b.Notices, strings.TrimSpace(fmt.Sprintf("The search has no answer for %s records, and leaves them out. %s", formatCount(undecided), page.UndecidedWhy)))
 	}
+	undecoded, why := page.undecoded()
+	undecoded = addCount(query, "undecoded", undecoded)
+	if undecoded > 0 {
+		counts = append(counts, "undecoded", fmt.Sprint(undecoded))
+		notice := fmt.Sprintf("%s records could not be decoded, and were searched as bytes. %s", formatCount(undecoded), why)
+		b.Notices = append(b.Notices, strings.TrimSpace(notice))
+	}
+	return counts
+}
+
+// describeTail is describe for a step of a tail. A tail reads forward, so it falls behind and skips nothing.
+func (b *browser) describeTail(query url.Values, q *messageQuery, page *messagePage) {
+	var behind, deleted int64
+	failed := false
+	next := make([]int64, len(page.Spans))
+	for i, s := range page.Spans {
+		asked := q.Spans[i].Low
+		// The leader moves a position down to the last stable offset, which may be lower after a restart.
+		next[i] = max(s.Low, min(asked, s.End+s.Held))
+		if asked != unset {
+			deleted += max(s.Start-asked, 0)
+		}
+		if s.Problem != "" {
+			failed = true
+		} else {
+			behind += s.High - s.Low
+		}
+	}
+	deleted = addCount(query, "deleted", deleted)
+	if deleted > 0 {
+		b.Notices = append(b.Notices, "Offsets that were deleted before the tail reached them: "+formatCount(deleted)+".")
+	}
+	b.Tail = withQuery("", query, append(b.noticeUnsearched(query, page),
+		"deleted", fmt.Sprint(deleted), "after", cursorOf(next, func(offset int64) int64 { return offset }))...)
+	switch b.Behind = behind > 0; {
+	case failed:
+		b.TailState = "interrupted; trying again"
+	case b.Behind:
+		b.TailState = "catching up; " + formatCount(behind) + " offsets behind"
+	default:
+		b.TailState = "live"
+	}
+	slices.Reverse(b.Messages)
+	b.Status, b.Empty = "newest first", "No new messages."
+	b.Links = []fact{{Title: "Newest", Link: withQuery("", formQuery(query))}}
+}
+
+// describe sets the status and the links.
+func (b *browser) describe(query url.Values, q *messageQuery, page *messagePage, failed bool) {
 	var left, size, newer, older int64
 	for _, s := range page.Spans {
 		left, size, newer, older = left+max(s.High-s.Low, 0), size+s.End-s.Start, newer+s.End-s.From, older+s.From-s.Start
 	}
-	searching, tailing, more := !q.Search.IsEmpty(), query.Has("tail"), left > 0 || failed
-	found, undecided := total("found", int64(len(page.Messages))), total("undecided", page.Undecided)
+	searching, more := !q.Search.IsEmpty(), left > 0 || failed
+	found := addCount(query, "found", int64(len(page.Messages)))
 	at := func(pairs ...string) string { return withQuery("", formQuery(query), pairs...) }
 	begun := cursorOf(page.Spans, func(s span) int64 { return s.From })
 	next := []string{"after", cursorOf(page.Spans, func(s span) int64 { return s.Low })}
 	if q.Backward {
 		next = []string{"before", cursorOf(page.Spans, func(s span) int64 { return s.High })}
 	}
-	counts := []string{"found", fmt.Sprint(found), "undecided", fmt.Sprint(undecided)}
+	counts := append(b.noticeUnsearched(query, page), "found", fmt.Sprint(found))
 	b.Empty, b.Status = "No committed messages here.", map[bool]string{true: "newest first", false: "oldest first"}[q.Backward]
-	if undecided > 0 {
-		b.Notices = append(b.Notices, strings.TrimSpace(fmt.Sprintf("The search has no answer for %s records, and leaves them out. %s", formatCount(undecided), page.UndecidedWhy)))
-	}
-	undecoded, why := page.undecoded()
-	undecoded = total("undecoded", undecoded)
-	if undecoded > 0 {
-		counts = append(counts, "undecoded", fmt.Sprint(undecoded))
-		notice := fmt.Sprintf("%s records could not be decoded, and were searched as bytes. %s", formatCount(undecoded), why)
-		b.Notices = append(b.Notices, strings.TrimSpace(notice))
-	}
 	add := func(title, link string) { b.Links = append(b.Links, fact{Title: title, Link: link}) }
 	switch {
-	case tailing:
-		skipped := total("skipped", left)
-		b.Tail, b.Status = at(append(counts, "tail", "1", "after", begun, "skipped", fmt.Sprint(skipped))...), "live"
-		if skipped > 0 {
-			b.Status = fmt.Sprintf("live; %s offsets came too fast and were skipped", formatCount(skipped))
-		}
-		b.Empty = "Waiting for messages."
-		add("Newest", at("from", ""))
-		return
 	case searching:
 		b.Progress, b.Empty = new(1-float64(left)/float64(max(size, 1))), "Nothing found so far."
 		b.Status = fmt.Sprintf("%s found, %s; %s offsets left to search", formatCount(found), b.Status, formatCount(left))
@@ -231,10 +289,5 @@ func (b *browser) describe(query url.Values, q *messageQuery, page *messagePage,
 			add("Newer", at(next...))
 		}
 		b.Links = slices.Concat([]fact{{Title: "Oldest", Link: at("from", "0")}}, b.Links, []fact{{Title: "Newest", Link: at("from", "")}})
-	}
-	if q.Backward && !query.Has("before") {
-		b.Tail = at("tail", "1", "after", begun)
-	} else if searching && q.Backward {
-		b.Tail = at("tail", "1", "after", cursorOf(page.Spans, func(s span) int64 { return s.End }))
 	}
 }

@@ -15,17 +15,19 @@ import (
 // consoleLineBytes is how much of a key or value the row of a message has.
 const consoleLineBytes = 200
 
-// view has three parts. messages.js replaces #status, and adds to #rows.
+// view is kept current by messages.js, which replaces #status, adds to #rows and fills #state.
 func (b *browser) view() g.Node {
 	return h.Section(h.Class("card"), h.ID("messages"),
 		h.Div(h.Class("bar"),
 			h.H2(g.Text(b.Title)),
+			h.Span(h.ID("state"), h.Role("status")),
 			h.Button(h.ID("stop"), h.Type("button"), g.Attr("hidden"), g.Text("Stop")),
 			h.Button(h.ID("tail"), h.Type("button"), h.Aria("pressed", "false"), g.Attr("hidden"), g.Text("Live tail")),
 		),
 		h.Div(h.ID("status"), h.Data("follow", b.Follow), h.Data("tail", b.Tail), h.Data("empty", b.Empty),
+			h.Data("state", b.TailState), g.If(b.Behind, h.Data("behind", "true")),
 			h.Div(h.Class("bar"),
-				h.Span(h.Class("muted"), g.Text(b.Status)),
+				h.Span(h.Class("muted"), g.Text(b.Status), g.If(b.Method != "", g.Text(" · "+b.Method))),
 				g.Iff(b.Progress != nil, func() g.Node {
 					return h.Progress(h.Aria("label", "Searched"), h.Value(strconv.FormatFloat(*b.Progress, 'f', 3, 64)))
 				}),
@@ -36,6 +38,7 @@ func (b *browser) view() g.Node {
 		),
 		h.Div(h.ID("rows"), g.Map(b.Messages, b.messageView)),
 		h.P(h.Class("empty"), g.Text(b.Empty)),
+		h.P(h.Class("empty"), h.ID("trimmed")),
 	)
 }
 

@@ -211,3 +211,75 @@ func TestConsoleCountsEachUndecodedRecordOnce(t *testing.T) {
 		pageHas(t, page, "120 found; the search is complete", "240 records could not be decoded")
 	}
 }
+
+func TestConsoleSaysHowASearchWasRead(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, t.TempDir(), browsing...)
+	c.fill("orders", 0, nil)
+	search := func(status int, text string) string {
+		return c.page(status, "/console/messages?name=orders&search="+url.QueryEscape(text))
+	}
+	for _, text := range []string{"value.amount = 250.5", "value.amount=1", `headers["a"] = "b"`, "value.a => 1", "value.a > 1 AND value.b < 2"} {
+		pageHas(t, search(400, text), "the filter: column", "read as a filter", "!Nothing matches")
+	}
+	for _, text := range []string{"key=abc", "amount > 100", "vaule.a == 1", "Value.a = 1", `value.a.contains("x"`, "value.a eq 1", "offset = 5"} {
+		pageHas(t, search(200, text), "searched as text", "error in the filter: column")
+	}
+	for _, text := range []string{"ann", "order=5", "<order>", "value.json"} {
+		pageHas(t, search(200, text), "searched as text", "!no valid filter")
+	}
+	pageHas(t, search(200, "value.amount == 250.5"), "searched as a filter")
+	pageHas(t, search(200, ""), "!searched as")
+}
+
+func TestConsoleTailSkipsNothing(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := startIn(t, dir, browsing...)
+	c.fill("orders", 0, nil)
+	var want, got []string
+	write := func(partition int32, count int) {
+		var records []*kgo.Record
+		for range count {
+			records = append(records, &kgo.Record{Partition: partition, Value: []byte("x")})
+		}
+		client := c.newClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		defer client.Close()
+		c.produce(client, records...)
+		for _, r := range records {
+			want = append(want, fmt.Sprint(r.Partition, ":", r.Offset))
+		}
+	}
+	tail := linkIn(c.page(200, "/console/messages?name=orders"), `data-tail="LINK"`)
+	step := func() string {
+		page := c.page(200, "/console/messages"+tail)
+		rows := positionsIn(page)
+		slices.Reverse(rows)
+		got, tail = append(got, rows...), linkIn(page, `data-tail="LINK"`)
+		return page
+	}
+	write(0, 120)
+	pageHas(t, step(), "catching up")
+	c.end()
+	c = startIn(t, dir, browsing...)
+	admin := kadm.NewClient(c.client)
+	_, err := admin.CreatePartitions(t.Context(), 1, "orders")
+	testutil.Must(t, err)
+	write(1, 60)
+	testutil.Await(t, "the tail is live", func() bool { return strings.Contains(step(), `data-state="live"`) })
+	if !samePerPartition(got, want) {
+		t.Errorf("got %v\nwant %v", got, want)
+	}
+
+	write(0, 3)
+	before := kadm.Offsets{}
+	before.AddOffset("orders", 0, 122, -1)
+	_, err = admin.DeleteRecords(t.Context(), before)
+	testutil.Must(t, err)
+	pageHas(t, step(), "before the tail reached them: 2.", "Offset 122 ")
+	pageHas(t, step(), "before the tail reached them: 2.", "!Offset 122 ")
+	_, err = admin.DeleteTopic(t.Context(), "orders")
+	testutil.Must(t, err)
+	c.fill("orders", 0, nil)
+	pageHas(t, c.page(409, "/console/messages"+tail), "another one has its name")
+}

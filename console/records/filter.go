@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -33,6 +35,8 @@ type filter struct {
 	failure   error // of a document
 }
 
+var singleEquals = regexp.MustCompile(`[^=!<>]=[^=]`)
+
 func compileFilter(expression string, maxBytes int) (*filter, error) {
 	f := &filter{patterns: map[string]*pattern{}, maxBytes: maxBytes, variables: map[string]any{}}
 	text := cel.StringType
@@ -49,7 +53,11 @@ func compileFilter(expression string, maxBytes int) (*filter, error) {
 	compiled, issues := environment.Compile(expression)
 	if issues.Err() != nil {
 		first := issues.Errors()[0]
-		return nil, fmt.Errorf("column %d: %s", first.Location.Column()+1, first.Message)
+		hint := ""
+		if singleEquals.MatchString(expression) && strings.Contains(first.Message, "'=") {
+			hint = "; compare with =="
+		}
+		return nil, fmt.Errorf("column %d: %s%s", first.Location.Column()+1, first.Message, hint)
 	}
 	if result := compiled.OutputType(); !result.IsExactType(cel.BoolType) && !result.IsExactType(cel.DynType) {
 		return nil, fmt.Errorf("it is of type %s, and must be true or false, such as value.amount > 100", result)

@@ -24,6 +24,7 @@ func TestQueries(t *testing.T) {
 		{Filter: `value.id == 9007199254740992`}:                                                "", {Filter: `value.city.matches("^Z") && timestamp < timestamp(2)`}: "found",
 		{Filter: `value.absent == 1`}: "no such key", {Filter: `value.city`}: "neither true nor false",
 		{Filter: `value.`}: "column", {Filter: `offset`}: "true or false", {Filter: `topic.matches(topic)`}: "in quotes", {Regexp: "("}: "missing closing",
+		{Filter: `value.amount = 10.5`}: "compare with ==", {Filter: `key="42"`}: "compare with ==",
 		{Filter: strings.Repeat("[0,1,2,3,4,5,6,7,8,9].all(x,", 9) + "true" + strings.Repeat(")", 9)}: "cost limit",
 	} {
 		m, err := CompileQuery(q, 1<<20)
