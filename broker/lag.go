@@ -1,7 +1,12 @@
 package broker
 
 import (
+	"slices"
+	"strings"
+
 	"kaas/broker/lag"
+	"kaas/coord/group"
+	"kaas/internal/limits"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/obs"
@@ -18,12 +23,16 @@ func (b *Broker) servedLog(topic meta.UUID, partition int32) *logstore.Partition
 }
 
 // ConsumerLag returns the groups that this broker coordinates, sorted by id, with their lag in each
-// partition for which they have committed an offset. It waits a bounded time for shards, disks and other
+// partition that counts by package lagrule. It waits a bounded time for shards, disks and other
 // brokers, so it must not be called on an event loop. It takes no partition's lock.
 func (b *Broker) ConsumerLag() []lag.Group {
 	image := b.Images.Load()
+	progress := b.coordinators.CommittedOffsets()
+	// The order makes each snapshot cut the same groups.
+	slices.SortFunc(progress, func(a, b group.Progress) int { return strings.Compare(a.ID, b.ID) })
 	var groups []lag.Group
-	for _, g := range b.coordinators.CommittedOffsets() {
+	room := limits.LagUncommittedPartitions
+	for _, g := range progress {
 		partitions := make([]lag.Partition, 0, len(g.Offsets))
 		for _, o := range g.Offsets {
 			// Offsets of a deleted topic are swept a moment later, and its name may be in use again.
@@ -32,7 +41,9 @@ func (b *Broker) ConsumerLag() []lag.Group {
 				partitions = append(partitions, lag.Partition{Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Committed: o.Offset, Completed: o.Completed})
 			}
 		}
-		groups = append(groups, lag.Group{ID: g.ID, Protocol: g.Protocol, State: g.State, Members: g.Members, Partitions: partitions})
+		listed := lag.Group{ID: g.ID, Protocol: g.Protocol, State: g.State, Members: g.Members, Partitions: partitions}
+		room -= listed.AddUncommitted(g.Consumed, image.Topic, room)
+		groups = append(groups, listed)
 	}
 	lag.Resolve(groups, b.backlogs)
 	return groups

@@ -302,6 +302,9 @@ func sumLag(g lag.Group, partitions []lag.Partition) groupRow {
 		part, topic := lagSum{p.Offsets, p.Seconds}, &row.Topics[len(row.Topics)-1]
 		row.lagSum, topic.lagSum = row.plus(part), topic.plus(part)
 	}
+	if g.Cut {
+		row.lagSum, row.Topics = lagSum{lag.Unknown, lag.Unknown}, nil
+	}
 	return row
 }
 

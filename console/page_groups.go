@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"kaas/auth"
 	"kaas/broker/lag"
+	"kaas/broker/lag/lagrule"
 )
 
 func groupColumns() []column[groupRow] {
@@ -54,6 +56,10 @@ func (c *Console) group(p *page) error {
 		p.Actions = []fact{{Title: "Reset offsets", Link: link("reset", "name", id)}}
 	}
 	offsets := only(found.Group.Partitions, func(o lag.Partition) bool { return p.seesTopic(o.Topic) })
+	if found.Group.Cut {
+		p.notice("Some partitions without a committed offset are left out, because this broker's groups have " +
+			"too many. kaas groups describe shows all.")
+	}
 	total := sumLag(*found.Group, offsets)
 	p.Facts = []fact{
 		{Title: "State", Value: total.State, Tone: stateTone(total.State)}, {Title: "Members", Value: formatCount(int64(len(found.Members)))},
@@ -70,7 +76,7 @@ func (c *Console) group(p *page) error {
 		pagedTable("offsets", "Offsets", p.Query, offsets,
 			textColumn("Topic", func(o lag.Partition) string { return o.Topic }).linked(func(o lag.Partition) string { return link("topic", "name", o.Topic) }),
 			countColumn("Partition", func(o lag.Partition) int64 { return int64(o.Partition) }),
-			countColumn("Committed", func(o lag.Partition) int64 { return o.Committed }),
+			committedColumn(),
 			countColumn("High watermark", func(o lag.Partition) int64 { return o.HighWatermark }),
 			countColumn("Lag", func(o lag.Partition) int64 { return o.Offsets }),
 			numberColumn("Time lag", formatSeconds, func(o lag.Partition) float64 { return known(o.Seconds) })).ifEmpty(p.noneOr("The group has committed no offsets.")),
@@ -79,6 +85,14 @@ func (c *Console) group(p *page) error {
 	p.plot("Lag", history, 1000, formatShort, series{"offsets", func(at *point) float64 { return known(float64(p.visibleLag(at.lagOf(id)).Lag)) }})
 	p.plot("Time lag", history, 1000, formatSeconds, series{"largest", func(at *point) float64 { return known(p.visibleLag(at.lagOf(id)).LagSeconds) }})
 	return nil
+}
+
+func committedColumn() column[lag.Partition] {
+	c := countColumn("Committed", func(o lag.Partition) int64 { return o.Committed })
+	c.text = func(o lag.Partition) string {
+		return cmp.Or(toneIf(o.Committed == lagrule.NoOffset, "not yet"), formatCount(o.Committed))
+	}
+	return c
 }
 
 func formatPartitions(byTopic map[string][]int32) string {

@@ -110,7 +110,7 @@ func (c *Console) topic(p *page) error {
 	}
 	p.Tables = []*table{
 		pagedTable("partitions", "Partitions", p.Query, partitions, partitionColumns()...),
-		pagedTable("groups", "Groups", p.Query, byLag(p.visibleGroups(groups)), groupColumns()...).ifEmpty(p.noneOr("No group has committed an offset of this topic.")),
+		pagedTable("groups", "Groups", p.Query, byLag(p.visibleGroups(groups)), groupColumns()...).ifEmpty(p.noneOr("No group reads this topic.")),
 		c.configTable(p, topic),
 	}
 	if subjects := c.subjectsOfTopic(p, name); subjects != nil {

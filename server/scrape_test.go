@@ -224,6 +224,29 @@ func unlockAll(mutexes []*sync.Mutex) {
 	}
 }
 
+func TestLagOfPartitionsWithoutACommit(t *testing.T) {
+	t.Parallel()
+	c := startIn(t, t.TempDir(), "group.initial.rebalance.delay.ms=0")
+	admin := kadm.NewClient(c.client)
+	_, err := admin.CreateTopic(t.Context(), 2, 1, nil, "orders")
+	testutil.Must(t, err)
+	producer := c.newClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	for i := range int32(10) {
+		c.produce(producer, &kgo.Record{Partition: i % 2, Timestamp: time.Now().Add(-time.Hour)})
+	}
+	_, err = admin.DeleteRecords(t.Context(), kadm.Offsets{"orders": {1: {Topic: "orders", Partition: 1, At: 2}}})
+	testutil.Must(t, err)
+	c.commit("orders", 4)
+	c.awaitSample(`kaas_group_lag_offsets{group="readers",topic="orders"}`, 4, 4)
+	c.awaitSample(`kaas_group_partition_lag_seconds{group="readers",topic="orders",partition="1"}`, 3600, 3900)
+	for group, protocol := range map[string]kgo.Opt{"classic": kgo.ClientID("classic"), "consumer": kgo.ServerSideBalancer()} {
+		member := c.newClient(protocol, kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+		c.awaitSample(`kaas_group_lag_offsets{group="`+group+`",topic="orders"}`, 8, 8)
+		member.Close()
+		c.awaitNoSeries(`group="` + group + `"`)
+	}
+}
+
 var scrapedPartitions = flag.Int("scraped-partitions", 150, "partitions in TestScrapeTakesNoPartitionLock, at least 100; creating 10000 takes about 20 s")
 
 func TestScrapeTakesNoPartitionLock(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"kaas/broker/lag/lagrule"
 	"kaas/meta"
 )
 
@@ -23,8 +24,37 @@ type Group struct {
 	Protocol string
 	State    string
 	Members  int
-	// Partitions are those with a committed offset, sorted by topic and number.
+	// Partitions are those of the topics that the group reads, sorted by topic and number.
 	Partitions []Partition
+	// Cut says that some without a committed offset are left out.
+	Cut bool `json:",omitempty"`
+}
+
+// AddUncommitted adds up to room partitions that count without a committed offset, and returns their
+// number. find returns nil for a topic that does not exist.
+func (g *Group) AddUncommitted(consumed []string, find func(name string) *meta.Topic, room int) (added int) {
+	topics := lagrule.Topics{}
+	for _, p := range g.Partitions {
+		topics.AddOffset(p.Topic, p.Partition)
+	}
+	for _, name := range consumed {
+		topics.AddConsumed(name)
+	}
+	size := func(name string) int {
+		if t := find(name); t != nil {
+			return len(t.Partitions)
+		}
+		return 0
+	}
+	for name, partition := range topics.Uncommitted(g.Protocol, size) {
+		if added == room {
+			g.Cut = true
+			break
+		}
+		g.Partitions = append(g.Partitions, Partition{Topic: name, TopicID: find(name).ID, Partition: partition, Committed: lagrule.NoOffset})
+		added++
+	}
+	return added
 }
 
 // Partition is a group's lag in one partition.
@@ -32,7 +62,8 @@ type Partition struct {
 	Topic     string
 	TopicID   meta.UUID
 	Partition int32
-	// Committed is a share group's first unfinished offset, and Completed counts its finished records after that.
+	// Committed may be lagrule.NoOffset. It is a share group's first unfinished offset, and Completed
+	// counts its finished records after that.
 	Committed int64
 	Completed int32
 	// HighWatermark and Offsets are Unknown if the partition has no leader that answers.
@@ -42,7 +73,7 @@ type Partition struct {
 	Seconds float64
 }
 
-// Position is a committed offset in a partition.
+// Position is a committed offset in a partition, or lagrule.NoOffset.
 type Position struct {
 	TopicID   meta.UUID
 	Partition int32
@@ -55,7 +86,7 @@ type Backlog struct {
 	HighWatermark int64
 	// AgeMs is by the leader's clock. It is 0 if no record is unread, and may be Unknown.
 	AgeMs int64
-	// GapOffsets are those up to the high watermark that the log has left unused after a loss.
+	// GapOffsets are those up to the high watermark that are no lag, by lagrule.Skipped.
 	GapOffsets int64
 }
 
@@ -91,7 +122,7 @@ func Resolve(groups []Group, ask func([]Position) []Backlog) {
 func (p *Partition) set(b Backlog) {
 	p.HighWatermark, p.Offsets, p.Seconds = b.HighWatermark, Unknown, Unknown
 	if b.HighWatermark != Unknown {
-		p.Offsets = max(b.HighWatermark-b.GapOffsets-p.Committed-int64(p.Completed), 0) // a client may commit any offset
+		p.Offsets = lagrule.Offsets(p.Committed, b.HighWatermark, b.GapOffsets+int64(p.Completed))
 	}
 	if p.Offsets == 0 && p.Completed > 0 {
 		p.Seconds = 0

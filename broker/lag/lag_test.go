@@ -127,3 +127,16 @@ func logWithOneRecord(t *testing.T) *logstore.Partition {
 	testutil.Await(t, "the record is committed", func() bool { return log.HighWatermark() == 1 })
 	return log
 }
+
+func TestUncommittedPartitionsAreBounded(t *testing.T) {
+	t.Parallel()
+	topic := &meta.Topic{Name: "wide"}
+	topic.Partitions = slices.Grow(topic.Partitions, 5)[:5]
+	for room, want := range map[int]int{0: 0, 3: 3, 4: 4, 9: 4} {
+		g := Group{Partitions: []Partition{{Topic: "wide", Partition: 1}}}
+		added := g.AddUncommitted(nil, func(string) *meta.Topic { return topic }, room)
+		if added != want || len(g.Partitions) != 1+want || g.Cut != (want < 4) {
+			t.Errorf("with room for %d, %d were added: %+v", room, added, g)
+		}
+	}
+}

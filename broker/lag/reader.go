@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"kaas/broker/lag/lagrule"
 	"kaas/codec/batch"
 	"kaas/internal/budget"
 	"kaas/internal/contain"
@@ -136,7 +137,7 @@ func (r *Reader) Backlogs(positions []Position) []Backlog {
 		}
 		b, cached := &backlogs[i], false
 		b.HighWatermark = log.HighWatermark()
-		b.GapOffsets = log.Gaps().List().Count(p.Offset, b.HighWatermark)
+		b.GapOffsets = lagrule.Skipped(p.Offset, log.LogStartOffset(), b.HighWatermark, log.Gaps().List())
 		if b.AgeMs, cached = r.age(log, p, b.HighWatermark, nowMs); !cached && len(missing) < mostReads {
 			missing, toRead = append(missing, i), append(toRead, p)
 		}

@@ -1,6 +1,11 @@
 package group
 
-import "kaas/meta"
+import (
+	"maps"
+	"slices"
+
+	"kaas/meta"
+)
 
 // Progress is a copy of a group's committed offsets, from which its lag is computed.
 type Progress struct {
@@ -11,6 +16,8 @@ type Progress struct {
 	Members  int
 	// Offsets are in no order.
 	Offsets []PartitionOffset
+	// Consumed are the topics that members subscribe to, in no order and with repeats.
+	Consumed []string
 }
 
 // PartitionOffset is one committed offset. TopicID is zero if the commit did not record it.
@@ -30,7 +37,7 @@ func (m *Machine) Progress() []Progress {
 	all := make([]Progress, 0, len(m.groups))
 	for _, g := range m.groups {
 		s := g.membership.summary()
-		p := Progress{ID: g.id, Protocol: s.groupType, State: s.state, Members: s.members}
+		p := Progress{ID: g.id, Protocol: s.groupType, State: s.state, Members: s.members, Consumed: consumedTopics(g.membership)}
 		count := 0
 		for _, partitions := range g.offsets.topics {
 			count += len(partitions.all())
@@ -53,4 +60,25 @@ func (m *Machine) Progress() []Progress {
 		all = append(all, p)
 	}
 	return all
+}
+
+// consumedTopics leaves out those of a share group, whose lag does not depend on them.
+func consumedTopics(m membership) (topics []string) {
+	if !m.occupied() {
+		return nil
+	}
+	switch g := m.(type) {
+	case *classicGroup:
+		topics = slices.Collect(maps.Keys(g.subscribed))
+	case *consumerGroup:
+		topics = slices.Collect(maps.Keys(g.names))
+		for _, r := range g.regexes {
+			topics = append(topics, r.topics...)
+		}
+	case *streamsGroup:
+		if g.topology != nil {
+			topics = slices.Collect(maps.Keys(g.topology.readers))
+		}
+	}
+	return topics
 }

@@ -19,3 +19,8 @@ const (
 	// ConsoleHeaders is the number of headers that are shown of one message.
 	ConsoleHeaders = 20
 )
+
+// LagUncommittedPartitions is the number of partitions without a committed offset whose lag a broker
+// computes for all of its groups together. They take about 13 MB during a scrape. A group whose
+// partitions do not fit has no total in the console, and counts in kaas_group_lag_unknown_partitions.
+const LagUncommittedPartitions = 100_000

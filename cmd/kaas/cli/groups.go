@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/broker/lag/lagrule"
 	"kaas/console/records"
 )
 
@@ -50,6 +51,9 @@ type groupPartition struct {
 	Member     *string  `json:"member"`
 	LagSeconds *float64 `json:"lagSeconds,omitempty"`
 }
+
+// position is the group's offset, or lagrule.NoOffset.
+func (p *groupPartition) position() int64 { return *cmp.Or(p.Offset, new(int64(lagrule.NoOffset))) }
 
 // GroupNames returns the names of all groups.
 func (s *Session) GroupNames(ctx context.Context) ([]string, error) {
@@ -103,9 +107,9 @@ func committedIn(group string, fetched kadm.OffsetResponses, err error) (map[str
 	return byTopic, failure("offsets of group", group, err, "")
 }
 
-// addLag lists the partitions that are committed or assigned. soon is the context for prefetching.
+// addLag lists the partitions of the topics that the group reads. soon is the context for prefetching.
 func (s *Session) addLag(
-	ctx, soon context.Context, g *groupDescription, knownOffsets prefetched[map[string]offsets], knownEnds prefetched[places],
+	ctx, soon context.Context, g *groupDescription, knownOffsets prefetched[map[string]offsets], known prefetchedBounds,
 ) error {
 	var failed failures
 	var shareLag map[string]offsets
@@ -138,21 +142,31 @@ func (s *Session) addLag(
 		}
 	}
 	topics := slices.Sorted(maps.Keys(owners))
-	if _, known := knownOffsets[g.Name]; !known { // ends that are older than the offsets would hide lag
-		knownEnds = prefetch(soon, topics, askPlaces(s.admin.ListEndOffsets))
+	if _, older := knownOffsets[g.Name]; !older { // ends that are older than the offsets would hide lag
+		known = s.prefetchBounds(soon, topics)
 	}
 	for _, topic := range topics {
-		found, err := knownEnds.or(topic, func() (places, error) { return s.listPlaces(ctx, s.admin.ListEndOffsets, topic) })
+		found, err := known.ends.or(topic, func() (places, error) { return s.listPlaces(ctx, s.admin.ListEndOffsets, topic) })
 		if !errors.Is(err, kerr.UnknownTopicOrPartition) { // offsets may outlive their topic for a moment
 			failed.add(err)
 		}
 		ends := found.ofOneTopic()
 		gaps, err := s.gapsOf(ctx, found)
 		failed.add(err)
+		var starts places
+		read := topicsRead(map[string]offsets{topic: committed[topic]}, nil)
+		for _, partition := range read.Uncommitted(g.Type, func(string) int { return ends.partitions() }) {
+			note(topic, partition, owners[topic][partition])
+			if starts == nil {
+				starts, err = known.starts.or(topic, func() (places, error) { return s.listPlaces(ctx, s.admin.ListStartOffsets, topic) })
+				failed.add(err)
+			}
+		}
 		for _, partition := range slices.Sorted(maps.Keys(owners[topic])) {
 			p := groupPartition{topic, partition, committed[topic].at(partition), ends.at(partition), nil, owners[topic][partition], nil}
-			if p.Offset != nil && p.EndOffset != nil {
-				p.Lag = new(lagAt(*p.Offset, *p.EndOffset, gaps[topicPartition{topic, partition}], shareLag[topic].at(partition)))
+			at := topicPartition{topic, partition}
+			if start, listed := starts[at]; p.EndOffset != nil && (p.Offset != nil || listed) {
+				p.Lag = new(lagAt(p.position(), start, *p.EndOffset, gaps[at], shareLag[topic].at(partition)))
 				g.Lag += *p.Lag
 			}
 			g.Partitions = append(g.Partitions, p)
@@ -174,13 +188,13 @@ func (s *Session) DescribeGroups(ctx context.Context, names []string, timeLag bo
 	soon, cancel := s.prefetchContext(ctx)
 	defer cancel()
 	known := prefetch(soon, names, s.askGroups)
-	offsets, ends := s.prefetchLags(soon, known)
+	offsets, bounds := s.prefetchLags(soon, known)
 	for _, name := range names {
 		g, err := known.or(name, func() (groupDescription, error) { return s.group(ctx, name) })
 		if failed.add(err) {
 			continue
 		}
-		failed.add(s.addLag(ctx, soon, &g, offsets, ends))
+		failed.add(s.addLag(ctx, soon, &g, offsets, bounds))
 		if timeLag {
 			failed.add(s.addTimeLag(ctx, &g))
 		}

@@ -117,15 +117,22 @@ func (s *Session) askCommitted(ctx context.Context, groups []string, into prefet
 	}
 }
 
-// prefetchLags returns the offsets of groups, and the ends of their topics.
-func (s *Session) prefetchLags(ctx context.Context, groups prefetched[groupDescription]) (prefetched[map[string]offsets], prefetched[places]) {
+// prefetchedBounds has the start and end offsets of topics.
+type prefetchedBounds struct{ starts, ends prefetched[places] }
+
+func (s *Session) prefetchBounds(ctx context.Context, topics []string) prefetchedBounds {
+	return prefetchedBounds{
+		starts: prefetch(ctx, topics, askPlaces(s.admin.ListStartOffsets)),
+		ends:   prefetch(ctx, topics, askPlaces(s.admin.ListEndOffsets)),
+	}
+}
+
+// prefetchLags returns the offsets of groups, and the bounds of their topics.
+func (s *Session) prefetchLags(ctx context.Context, groups prefetched[groupDescription]) (prefetched[map[string]offsets], prefetchedBounds) {
 	committed := prefetch(ctx, slices.Collect(maps.Keys(groups)), s.askCommitted)
 	var topics []string
 	for name, g := range groups {
-		topics = slices.AppendSeq(topics, maps.Keys(committed[name]))
-		for _, m := range g.Members {
-			topics = slices.AppendSeq(topics, maps.Keys(m.Assignment))
-		}
+		topics = slices.AppendSeq(topics, maps.Keys(topicsRead(committed[name], g.Members)))
 	}
-	return committed, prefetch(ctx, topics, askPlaces(s.admin.ListEndOffsets))
+	return committed, s.prefetchBounds(ctx, topics)
 }

@@ -33,7 +33,7 @@ func (s *Session) addTimeLag(ctx context.Context, g *groupDescription) error {
 				break
 			}
 		}
-		switch first, err := s.firstUnread(ctx, topic, p.Partition, max(*p.Offset, starts[p.Partition]), *p.EndOffset); {
+		switch first, err := s.firstUnread(ctx, topic, p.Partition, max(p.position(), starts[p.Partition]), *p.EndOffset); {
 		case failed.add(err):
 		case first == nil:
 			p.LagSeconds = new(0.0)

@@ -35,7 +35,7 @@ var limitSections = []struct{ title, names string }{
 	{"Schema validation", `RecordCheckDepth RecordCheckSteps RecordCheckStepsPerByte RecordEmptyValues
 		RecordCheckJSONValues RecordCheckPatternMs RecordCheckBatchSteps RecordCheckWait`},
 	{"Console", `ConsoleHistory ConsoleBatchBytes ConsoleValueBytes ConsoleKeyBytes ConsoleHeaders
-		ConsoleSchemaBytes ConsoleDifferenceLines ConsoleComparedLines`},
+		ConsoleSchemaBytes ConsoleDifferenceLines ConsoleComparedLines LagUncommittedPartitions`},
 	{"Commands", `ClientConnectTimeout ClientSecretBytes ClientDecodeBytes ClientMergeBytes SearchExpressionBytes
 		SearchFilterCost RegistryTimeout RegistryCacheBytes ClientRegistryResponseBytes ClientSchemaFileBytes
 		DecodedNesting ValidateTimeout BackupCutTime ImportFileBytes`},
