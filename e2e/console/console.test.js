@@ -4,6 +4,7 @@ const { execFileSync, spawn } = require("node:child_process");
 const { once } = require("node:events");
 const fs = require("node:fs");
 const http = require("node:http");
+const net = require("node:net");
 const os = require("node:os");
 const path = require("node:path");
 const readline = require("node:readline");
@@ -15,7 +16,7 @@ const { chromium } = require("playwright-core");
 const hostile = `"><img src=x onerror=alert(1)></pre><script>alert(2)</script>&amp;{{.}}/../?a=#`;
 const topics = { orders: 6, payments: 3, "page-views": 12, inventory: 3, shipments: 2 };
 const faults = [];
-let browser, broker, origin, loading, load;
+let browser, broker, origin, loading, load, changeable;
 
 // startBroker returns the process, its Kafka client and the origin of its console.
 async function startBroker(...more) {
@@ -40,7 +41,7 @@ async function startBroker(...more) {
     child.kill("SIGKILL");
     await exited;
   };
-  return { kafka, connect, stop, dir, address, origin: `http://${ready.http}` };
+  return { kafka, connect, stop, dir, address, registry: ready.schemaRegistry?.[0], origin: `http://${ready.http}` };
 }
 
 // open records whatever a page must never do: a violation of the policy, a dialog, an error, a request to another host.
@@ -103,6 +104,7 @@ after(async () => {
   await load;
   await browser?.close();
   await broker?.stop();
+  await changeable?.stop();
 });
 
 test("the first page shows topics and groups, and plots appear without a reload", async () => {
@@ -193,7 +195,6 @@ async function everyLook(page, name) {
 }
 
 test("messages of all partitions are compact rows that expand, and the tail keeps an open row", async () => {
-  // The tail of a topic with load could skip the awaited message.
   await broker.admin.createTopics({ topics: [{ topic: "invoices", numPartitions: 3 }] });
   await broker.producer.send({ topic: "invoices", messages: Array.from({ length: 60 }, (_, id) => ({ key: `customer-${id}`, value: JSON.stringify({ id }), timestamp: `${Date.now() - 60 + id}` })) });
   const page = await open(`${origin}/console/messages?name=invoices`);
@@ -336,6 +337,240 @@ test("schemas have versions and differences, stay text, and decode messages", as
 
   await page.goto(`${own.origin}/console/messages?name=orders`);
   assert.equal(await page.locator("summary .line").textContent(), '{"id":7,"customer":"ann"}');
+});
+
+// openChangeable logs in to a broker that takes changes and has a registry. Its tests use their own topics.
+const openChangeable = (page) => open(`${changeable.origin}/console/${page}`, { httpCredentials: { username: "ann", password: "secret" } });
+
+async function startChangeable(...topics) {
+  if (!changeable) {
+    changeable = await startBroker("http.console.changes.enable=true", "http.auth.users=ann:secret", "schema.registry.listeners=http://127.0.0.1:0");
+    changeable.admin = await changeable.connect(changeable.kafka.admin());
+    changeable.producer = await changeable.connect(changeable.kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner }));
+  }
+  if (topics.length > 0) await changeable.admin.createTopics({ topics: topics.map((topic) => ({ topic })) });
+  return changeable;
+}
+
+// commit is quicker than kafkajs, which joins the group and waits for a fetch.
+const commit = (group, partition, offset) => execFileSync(process.env.KAAS_BIN,
+  ["groups", "reset", group, "--topic", partition, "--to-offset", `${offset}`, "--execute", "--bootstrap", changeable.address], { stdio: "pipe" });
+
+async function askRegistry(method, path, body) {
+  const headers = { "Content-Type": "application/json", Authorization: `Basic ${btoa("ann:secret")}` };
+  const response = await fetch(changeable.registry + path, { method, headers, body: JSON.stringify(body) });
+  assert.ok(response.ok, await response.clone().text());
+  return response.json();
+}
+
+const register = async (subject, schema, more) => (await askRegistry("POST", `/subjects/${subject}/versions`, { schema: JSON.stringify(schema), ...more })).id;
+const framed = (id, ...bytes) => Buffer.from([0, 0, 0, 0, id, ...bytes]);
+const rowsOf = async (page, table) => (await page.locator(`#${table} tbody`).innerText()).split("\n");
+const factOf = (page, title) => page.locator(".facts div", { has: page.getByText(title, { exact: true }) }).locator("dd").textContent();
+const lines = (page) => page.locator("summary .line").allTextContents();
+const awaitState = (page, text) => page.locator("#state", { hasText: text }).waitFor();
+
+// A page does not wait long for a schema, so on a busy machine the first one may show its records raw.
+async function awaitDecoded(page) {
+  for (let tries = 0; (await page.getByText("Records are not decoded").count()) > 0 && tries < 20; tries++) await page.reload();
+}
+
+test("a topic, a record and an id lead to the schema, and a difference names all changes", async () => {
+  const { producer } = await startChangeable("bills");
+  const subject = ":.team:bills-value";
+  const money = (doc) => ({ type: "fixed", name: "Money", size: 1, doc });
+  const fields = [{ name: "total", type: "Money" }, ...Array.from({ length: 20 }, (_, i) => ({ name: `f${i}`, type: "null" }))];
+  let id;
+  for (const [version, owner] of [[1, "sales"], [2, hostile]]) {
+    await register(":.team:money", money(`${version}`));
+    const more = { references: [{ name: "Money", subject: "money", version }], metadata: { properties: { owner } } };
+    id = await register(subject, { type: "record", name: "Bill", fields }, more);
+  }
+  await producer.send({ topic: "bills", messages: [{ value: framed(id, 65) }] });
+
+  const page = await openChangeable("topic?name=bills");
+  await screenshot(page, "topic-schemas");
+  await page.locator("#subjects").getByRole("link", { name: subject }).click();
+  await page.getByRole("link", { name: "What changed" }).click();
+  assert.deepEqual(await rowsOf(page, "changes"), [`Property\towner\tsales\t${hostile}`, "Reference\tMoney\tversion 1 of money\tversion 2 of money"]);
+  await everyLook(page, "changes");
+
+  await page.goto(`${changeable.origin}/console/messages?name=bills`);
+  await awaitDecoded(page);
+  await page.locator("summary").click();
+  await screenshot(page, "record-schema");
+  await page.getByRole("link", { name: "version 2 of bills-value, in the .team context" }).click();
+  assert.equal(await factOf(page, "Context"), ".team");
+  const [versions, schema] = [await page.locator("#versions").boundingBox(), await page.locator("#schema").boundingBox()];
+  assert.ok(versions.y + versions.height < 800 && versions.y < schema.y && schema.height > 800);
+  await screenshot(page, "long-schema");
+
+  await page.getByRole("link", { name: "Schemas", exact: true }).click();
+  await page.getByLabel("Schema id").fill(`${id}`);
+  await page.getByRole("button", { name: "Look up" }).click();
+  assert.deepEqual(await rowsOf(page, "versions"), [`${subject}\t2\t.team\t${id}\tAVRO\tlive`]);
+  assert.equal(JSON.parse(await page.locator("#schema pre").textContent()).name, "Bill");
+  await everyLook(page, "schema-id");
+});
+
+test("a record whose schema was deleted permanently does not blame the ACLs", async () => {
+  const { producer } = await startChangeable("counts");
+  await producer.send({ topic: "counts", messages: [{ value: framed(await register("counts-value", "long"), 14) }] });
+  const page = await openChangeable("messages?name=counts");
+  await awaitDecoded(page);
+  assert.deepEqual(await lines(page), ["7"]);
+  await askRegistry("DELETE", "/subjects/counts-value");
+  await askRegistry("DELETE", "/subjects/counts-value?permanent=true");
+  await page.reload();
+  assert.match(await page.locator("#rows").textContent(), /the registry has no such schema/);
+  assert.doesNotMatch(await page.locator("#rows").textContent(), /may not/);
+});
+
+// doubleClick makes the second click while the browser waits for the first response, or on the next page.
+async function doubleClick(page, name, when) {
+  const button = page.getByRole("button", { name });
+  await button.hover();
+  const click = async (clickCount) => (await page.mouse.down({ clickCount }), page.mouse.up({ clickCount }));
+  const loaded = page.waitForEvent("load");
+  await click(1);
+  if (when === "late") await loaded;
+  await click(2);
+  await loaded;
+}
+
+test("a double click produces, resets and restores once", async () => {
+  const { admin, dir, origin } = await startChangeable("clicks", "trashed");
+  const manifest = path.join(dir, "kaas-data", "resources", "kafkatopic-trashed.yaml");
+  fs.rmSync(manifest);
+  const page = await openChangeable("produce?name=clicks");
+  const plain = await open(page.url(), { httpCredentials: { username: "ann", password: "secret" }, javaScriptEnabled: false });
+  let offset = 0;
+  for (const tab of [page, plain]) {
+    for (const when of ["early", "late"]) {
+      await tab.getByLabel("Value").fill("the same");
+      await doubleClick(tab, "Produce", when);
+      await tab.getByRole("link", { name: `offset ${offset++} of partition 0` }).waitFor();
+      await tab.goto(`${origin}/console/produce?name=clicks`);
+    }
+  }
+  assert.equal((await admin.fetchTopicOffsets("clicks"))[0].high, "4");
+
+  commit("clicker", "clicks:0", 0);
+  await page.goto(`${origin}/console/reset?name=clicker&topic=clicks&to=2`);
+  await doubleClick(page, "Reset the offsets", "early");
+  await page.waitForURL(/\/group\?/);
+  assert.equal((await admin.fetchOffsets({ groupId: "clicker", topics: ["clicks"] }))[0].partitions[0].offset, "2");
+
+  await page.goto(`${origin}/console/trash`);
+  await page.getByRole("link", { name: "Restore" }).click();
+  await doubleClick(page, "Restore", "early");
+  await page.waitForURL(/\/(trash|topic\?name=trashed)$/);
+  assert.deepEqual(await page.locator("#live .notice").allTextContents(), []);
+});
+
+test("a reset applies what its field shows", async () => {
+  const { admin, producer } = await startChangeable("resets");
+  await producer.send({ topic: "resets", messages: Array(5).fill({ value: "x" }) });
+  commit("edited", "resets:0", 0);
+  const committed = async () => (await admin.fetchOffsets({ groupId: "edited", topics: ["resets"] }))[0].partitions[0].offset;
+  const page = await openChangeable("reset?name=edited&topic=resets&to=latest");
+  await page.getByRole("textbox").fill("1");
+  await page.keyboard.press("Enter");
+  await page.getByText("skips 1").waitFor();
+  await page.getByRole("textbox").fill("3");
+  await page.getByRole("button", { name: "Reset the offsets" }).click();
+  await page.getByText("edited after the preview").waitFor();
+  await page.getByText("skips 3").waitFor();
+  assert.equal(await committed(), "0");
+  await screenshot(page, "reset-edited");
+  await page.getByRole("button", { name: "Reset the offsets" }).click();
+  await page.waitForURL(/\/group\?/);
+  assert.equal(await committed(), "3");
+});
+
+test("a search says how it was read, and a mistyped filter shows its error", async () => {
+  const { producer } = await startChangeable("amounts");
+  await producer.send({ topic: "amounts", messages: [{ value: '{"amount":250.5}' }] });
+  const page = await openChangeable("messages?name=amounts");
+  for (const [search, shown] of [
+    ["value.amount = 250.5", /the filter: column 14: .*compare with ==/],
+    ["value.amount == 250.5", /1 found.*searched as a filter/],
+    ["250.5", /1 found.*searched as text/],
+    ["amount > 100", /read as text.*undeclared reference to 'amount'/],
+  ]) {
+    await page.getByRole("textbox", { name: "Search" }).fill(search);
+    await page.getByRole("button", { name: "Show" }).click();
+    await page.getByText(shown).waitFor();
+  }
+  await screenshot(page, "search-doubt");
+});
+
+test("a tail after a paused search skips nothing", async () => {
+  const { producer } = await startChangeable("paused");
+  const send = (...values) => producer.send({ topic: "paused", messages: values.map((value) => ({ value })) });
+  await send(...Array(120).fill("old hit"));
+  const page = await openChangeable("messages?name=paused&search=hit");
+  await page.getByText(/^50 found/).waitFor();
+  await send("hit during the pause", "other");
+  await page.getByRole("link", { name: "Continue" }).click();
+  await page.getByText(/^100 found/).waitFor();
+  await page.getByRole("button", { name: "Live tail" }).click();
+  await awaitState(page, "live");
+  assert.deepEqual((await lines(page)).slice(0, 2), ["hit during the pause", "old hit"]);
+});
+
+test("a tail says when it is not live, and goes on after a restart", async (t) => {
+  const data = fs.mkdtempSync(path.join(os.tmpdir(), "kaas-console-"));
+  let own = await startBroker(`log.dirs=${data}`);
+  t.after(async () => (await own.stop(), fs.rmSync(data, { recursive: true })));
+  const kaas = (input, ...args) => execFileSync(process.env.KAAS_BIN, [...args, "--bootstrap", own.address], { input, stdio: "pipe" });
+  // The page keeps its address, while each start of the broker takes a free port.
+  let reachable = true;
+  const front = net.createServer((socket) => {
+    if (!reachable) return socket.destroy();
+    const back = net.connect(new URL(own.origin).port, "127.0.0.1");
+    for (const [from, to] of [[socket, back], [back, socket]]) from.on("error", () => to.destroy()).pipe(to);
+  });
+  await once(front.listen(0, "127.0.0.1"), "listening");
+  t.after(() => front.close());
+  kaas("", "topics", "create", "events", "-p", "1");
+  const page = await open(`http://127.0.0.1:${front.address().port}/console/messages?name=events`);
+  const toggle = () => page.getByRole("button", { name: "Live tail" }).click();
+  const values = Array.from({ length: 121 }, (_, i) => `${i}`);
+  kaas(values[0], "produce", "events");
+  await toggle();
+  await awaitState(page, "live");
+  await toggle();
+  await awaitState(page, "stopped");
+
+  reachable = false;
+  await own.stop();
+  await toggle();
+  await awaitState(page, "interrupted");
+  await page.getByText("This broker does not answer").waitFor();
+  await screenshot(page, "tail-interrupted");
+  own = await startBroker(`log.dirs=${data}`);
+  kaas(values.slice(1).join("\n"), "produce", "events");
+  reachable = true;
+  await awaitState(page, "live");
+  assert.deepEqual(await lines(page), values.toReversed());
+  assert.ok(await page.locator("#offline").isHidden());
+
+  kaas("", "topics", "delete", "events", "--yes");
+  await awaitState(page, "stopped");
+  await page.getByText("There is no topic of this name").waitFor();
+  assert.equal(await page.getByRole("button", { name: "Live tail" }).getAttribute("aria-pressed"), "false");
+});
+
+test("a group has lag in a partition that it has not committed", async () => {
+  const { admin, producer } = await startChangeable();
+  await admin.createTopics({ topics: [{ topic: "halves", numPartitions: 2 }] });
+  await producer.send({ topic: "halves", messages: [0, 0, 1, 1, 1].map((partition) => ({ partition, value: "x" })) });
+  commit("half", "halves:0", 1);
+  const page = await openChangeable("group?name=half");
+  assert.equal(await factOf(page, "Lag"), "4");
+  assert.match((await rowsOf(page, "offsets"))[1], /^halves\t1\tnot yet\t3\t3\t/);
+  await screenshot(page, "group-uncommitted");
 });
 
 test("the policy refuses markup from a script", async () => {
