@@ -24,7 +24,9 @@ async function startBroker(...more) {
   const settings = ["listeners=PLAINTEXT://127.0.0.1:0", "http.address=127.0.0.1:0", "http.console.messages.enable=true", "group.initial.rebalance.delay.ms=0", ...more];
   const child = spawn(process.env.KAAS_BIN, ["broker", ...settings.flatMap((s) => ["--override", s])], { cwd: dir, stdio: ["ignore", "pipe", "pipe"] });
   const exited = once(child, "exit").then(() => fs.rmSync(dir, { recursive: true }));
-  process.on("exit", () => child.kill("SIGKILL"));
+  const kill = () => child.kill("SIGKILL");
+  process.on("exit", kill);
+  exited.then(() => process.off("exit", kill));
   const said = [];
   const ready = await new Promise((resolve, reject) => {
     exited.then(() => reject(new Error(`the broker has ended:\n${said.join("\n")}`)));
