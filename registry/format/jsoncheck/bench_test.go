@@ -19,7 +19,7 @@ const orderSchema = `{"title":"Order","type":"object","additionalProperties":fal
 
 // order has 200 bytes.
 const order = `{"id":1234567,"customer":"Ada Lovelace","amount":249.95,"status":"PAID","gift":false,` +
-	`"note":"Leave it at the \"back\" door, thanks","items":[{"sku":"A-1001","count":2},{"sku":"B-2002","count":1}]}`
+	`"note":"Leave it at the \"back\" door, thank you!","items":[{"sku":"A-1001","count":2},{"sku":"B-2002","count":1}]}`
 
 func TestValidRecordAllocatesNothing(t *testing.T) {
 	testutil.SkipUnderRace(t) // sync.Pool drops values at random there

@@ -19,7 +19,7 @@ const (
 	rulesBytes    = 112
 	mapBytes      = 256
 	entryBytes    = 56
-	propertyBytes = 64 + entryBytes
+	propertyBytes = 96
 	nameBytes     = 24
 )
 
@@ -191,7 +191,7 @@ func (b *builder) arrayRules(s *library.Schema) *arrayRules {
 func (b *builder) objectRules(s *library.Schema) *objectRules {
 	rules := &objectRules{
 		count:      spanOf(s.MinProperties, s.MaxProperties),
-		properties: map[string]*property{},
+		byName:     map[string]*property{},
 		additional: b.nodeOf(s.AdditionalProperties),
 		names:      b.nodeOf(s.PropertyNames),
 	}
@@ -223,16 +223,20 @@ func (b *builder) objectRules(s *library.Schema) *objectRules {
 		rules.additional == nil && rules.names == nil {
 		return nil
 	}
-	b.keep(rulesBytes + mapBytes + nameBytes*len(rules.patterns))
+	if len(rules.properties) <= scannedNames {
+		rules.byName = nil
+	}
+	b.keep(rulesBytes + nameBytes*len(rules.patterns) + entryBytes*len(rules.byName))
 	return rules
 }
 
 func (b *builder) propertyOf(rules *objectRules, name string) *property {
-	if rules.properties[name] == nil {
-		rules.properties[name] = &property{}
+	if rules.byName[name] == nil {
+		rules.byName[name] = &property{name: name}
+		rules.properties = append(rules.properties, rules.byName[name])
 		b.keep(propertyBytes + len(name))
 	}
-	return rules.properties[name]
+	return rules.byName[name]
 }
 
 func (b *builder) appendNames(list []string, names ...string) []string {

@@ -63,7 +63,7 @@ func (r *run) checkObject(rules *objectRules, at int, seen marks) bool {
 		if !r.spend(1 + len(text)/bytesPerStep) {
 			return false
 		}
-		p := rules.properties[text]
+		p := rules.find(text)
 		evaluated, fits := r.checkMember(rules, p, at, name)
 		if !fits {
 			return false

@@ -15,6 +15,12 @@ import (
 	"kaas/internal/jsontree"
 )
 
+// Up to these numbers of names and of constants, comparing each is faster than hashing.
+const (
+	scannedNames     = 12
+	scannedConstants = 3
+)
+
 // seed is random, so that no client can choose values whose hashes collide.
 var seed = maphash.MakeSeed()
 
@@ -84,8 +90,8 @@ func (r *run) isAmong(e *enum, at int) bool {
 	if !e.kinds.has(r.tape.Kind(at)) {
 		return false
 	}
-	if len(e.entries) == 1 {
-		return r.equal(at, &e.values, e.entries[0].at)
+	if len(e.entries) <= scannedConstants {
+		return slices.ContainsFunc(e.entries, func(constant entry) bool { return r.equal(at, &e.values, constant.at) })
 	}
 	hash := r.hash(&r.tape, at)
 	i, _ := slices.BinarySearchFunc(e.entries, hash, func(e entry, hash uint64) int { return cmp.Compare(e.hash, hash) })
@@ -178,6 +184,23 @@ func (r *run) findMember(t *jsontree.Tape, object int, wanted string) int {
 	for name := object + 1; name < t.Next(object); name = t.Next(name + 1) {
 		if t.Text(name) == wanted {
 			return name + 1
+		}
+	}
+	return 0
+}
+
+// findRepeatedName returns the token of a name that an object has already, or 0.
+func (r *run) findRepeatedName(object int) int {
+	t := &r.tape
+	if t.Count(object) > scannedNames {
+		_, second := r.findRepeat(object)
+		return second
+	}
+	var names [scannedNames]string
+	for i, name := 0, object+1; i < t.Count(object); i, name = i+1, t.Next(name+1) {
+		names[i] = t.Text(name)
+		if slices.Contains(names[:i], names[i]) {
+			return name
 		}
 	}
 	return 0

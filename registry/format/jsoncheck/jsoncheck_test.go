@@ -55,6 +55,7 @@ func TestMismatchNamesFieldAndKeyword(t *testing.T) {
 			`{"x":[[]],"items":[{},[1],{"a":{},"price":"secret"}]}`, `field items[2].price: got string, want number (type)`},
 		{`"type":"integer"`, `1.20e1`, `1e-999999999`, `got number, want integer (type)`},
 		{`"required":["a","b","c"]`, `{"c":1,"\u0062":1,"a":1}`, `{"b":1}`, `field a: it is missing, like "c" (required)`},
+		{`"properties":{` + list(20, `"a@":{"type":"null"}`) + `}`, `{"a7":null,"b":1}`, `{"a7":1}`, `field a7: got number, want null (type)`},
 		{`"additionalProperties":false`, `{}`, `{"a\nb":1}`, `field ["a\nb"]: it is not allowed (additionalProperties)`},
 		{`"patternProperties":{"^x":false}`, `{"ax":1}`, `{"xa":1}`, `field xa: it is not allowed (patternProperties)`},
 		{`"propertyNames":{"maxLength":1}`, `{"é":1}`, `{"ab":1}`,

@@ -136,11 +136,11 @@ func describeCount(f *failure, kind jsontree.Kind) string {
 func (r *run) missingNames(rules *objectRules, object int) []string {
 	present := map[*property]bool{}
 	for name := object + 1; name < r.tape.Next(object); name = r.tape.Next(name + 1) {
-		present[rules.properties[r.tape.Text(name)]] = true
+		present[rules.find(r.tape.Text(name))] = true
 	}
 	var names []string
 	for _, name := range rules.required {
-		if !present[rules.properties[name]] {
+		if !present[rules.find(name)] {
 			names = append(names, name)
 		}
 		if len(names) > 1+shownNames {

@@ -81,15 +81,30 @@ type arrayRules struct {
 
 type objectRules struct {
 	count span
-	// properties has each name that a keyword mentions.
-	properties map[string]*property
+	// properties has each name that a keyword mentions. byName is nil if they are few.
+	properties []*property
+	byName     map[string]*property
 	required   []string
 	patterns   []patternProperty
 	additional *node
 	names      *node
 }
 
+// find returns nil for a name that no keyword mentions.
+func (o *objectRules) find(name string) *property {
+	if o.byName != nil {
+		return o.byName[name]
+	}
+	for _, p := range o.properties {
+		if p.name == name {
+			return p
+		}
+	}
+	return nil
+}
+
 type property struct {
+	name string
 	// schema is nil for a name that the keyword "properties" lacks.
 	schema   *node
 	required bool

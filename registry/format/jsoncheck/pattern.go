@@ -148,64 +148,64 @@ func (r *run) matches(p *pattern, text string) bool {
 	if p.program == nil {
 		return r.backtrack(p, text)
 	}
+	return r.search(p, text)
+}
+
+// search follows all paths through a program at once. Each round runs the pending instructions between
+// two characters, which are -1 beyond the text's ends, and collects those for the next round.
+//
+// Package regexp would run the same program, but does not tell its work. The only bound would be the
+// program's size times the text's length, and that refuses valid records for ^.{1,1000}$.
+func (r *run) search(p *pattern, text string) bool {
 	m := &r.matcher
 	if len(m.visited) < len(p.program.Inst) {
 		m.visited = make([]uint64, len(p.program.Inst))
 	}
-	m.pending = append(m.pending[:0], uint32(p.program.Start))
-	for previous := rune(-1); len(m.pending) > 0; {
-		current, size := utf8.DecodeRuneInString(text)
+	found, pending, next := false, append(m.pending[:0], uint32(p.program.Start)), m.next[:0]
+	for previous, size := rune(-1), 1; len(pending) > 0 && size > 0; text = text[size:] {
+		var current rune
+		current, size = utf8.DecodeRuneInString(text)
 		if size == 0 {
 			current = -1
 		}
-		found, instructions := m.advance(p.program, previous, current)
-		if !r.spend(1+instructions/2) || found || size == 0 {
-			return found
+		m.round++
+		instructions := 0
+		for len(pending) > 0 && !found {
+			at := pending[len(pending)-1]
+			pending = pending[:len(pending)-1]
+			if m.visited[at] == m.round {
+				continue
+			}
+			m.visited[at] = m.round
+			instructions++
+			switch instruction := &p.program.Inst[at]; instruction.Op {
+			case syntax.InstMatch:
+				found = true
+			case syntax.InstAlt, syntax.InstAltMatch:
+				pending = append(pending, instruction.Out, instruction.Arg)
+			case syntax.InstNop, syntax.InstCapture:
+				pending = append(pending, instruction.Out)
+			case syntax.InstEmptyWidth:
+				if instruction.MatchEmptyWidth(previous, current) {
+					pending = append(pending, instruction.Out)
+				}
+			case syntax.InstRune, syntax.InstRune1, syntax.InstRuneAny, syntax.InstRuneAnyNotNL:
+				if size > 0 && instruction.MatchRune(current) {
+					next = append(next, instruction.Out)
+				}
+			}
+		}
+		if !r.spend(1+instructions/2) || found {
+			break
 		}
 		if !p.anchored {
-			m.pending = append(m.pending, uint32(p.program.Start))
+			next = append(next, uint32(p.program.Start))
 		}
+		pending, next = next, pending
 		previous = current
-		text = text[size:]
 	}
-	return false
-}
-
-// advance runs the pending instructions between two characters, which are -1 beyond the text's ends.
-// It leaves those pending that follow the current character.
-//
-// Package regexp would run the same program, but does not tell its work. The only bound would be the
-// program's size times the text's length, and that refuses valid records for ^.{1,1000}$.
-func (m *matcher) advance(program *syntax.Prog, previous, current rune) (found bool, instructions int) {
-	m.round++
-	pending, next := m.pending, m.next[:0]
-	for len(pending) > 0 && !found {
-		at := pending[len(pending)-1]
-		pending = pending[:len(pending)-1]
-		if m.visited[at] == m.round {
-			continue
-		}
-		m.visited[at] = m.round
-		instructions++
-		switch instruction := &program.Inst[at]; instruction.Op {
-		case syntax.InstMatch:
-			found = true
-		case syntax.InstAlt, syntax.InstAltMatch:
-			pending = append(pending, instruction.Out, instruction.Arg)
-		case syntax.InstNop, syntax.InstCapture:
-			pending = append(pending, instruction.Out)
-		case syntax.InstEmptyWidth:
-			if instruction.MatchEmptyWidth(previous, current) {
-				pending = append(pending, instruction.Out)
-			}
-		case syntax.InstRune, syntax.InstRune1, syntax.InstRuneAny, syntax.InstRuneAnyNotNL:
-			if current >= 0 && instruction.MatchRune(current) {
-				next = append(next, instruction.Out)
-			}
-		}
-	}
-	m.pending, m.next = next, pending
-	return found, instructions
+	m.pending, m.next = pending, next
+	return found
 }
 
 // backtrack converts time to steps, because the engine does not count its work. A goroutine that loses
@@ -226,6 +226,7 @@ func (r *run) backtrack(p *pattern, text string) bool {
 	compiled := p.backtrackers.Get().(*regexp2.Regexp)
 	compiled.MatchTimeout = timeout
 	found, decided, fastest := false, false, timeout
+	first := time.Now()
 	for range matchAttempts {
 		start := time.Now()
 		matched, err := compiled.MatchRunes(runes) // the only error is the timeout
@@ -240,9 +241,10 @@ func (r *run) backtrack(p *pattern, text string) bool {
 	}
 	if !decided {
 		r.stop(fmt.Errorf("%w: the pattern %q takes more than %v", format.ErrOutOfSteps, shorten(p.text), timeout))
+		return r.spend(int(time.Since(first) / stepTime)) // so that a caller with many records sees the cost
 	}
 	r.spend(max(int(fastest/stepTime)-usualSteps, 0))
-	if decided && fastest < time.Millisecond { // a slower match may have grown the stack
+	if fastest < time.Millisecond { // a slower match may have grown the stack
 		p.backtrackers.Put(compiled)
 	}
 	return found

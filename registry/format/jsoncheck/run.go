@@ -128,8 +128,8 @@ func (r *run) read(record []byte) bool {
 		if r.tape.Kind(at) != jsontree.Object {
 			continue
 		}
-		if _, second := r.findRepeat(at); second != 0 {
-			return r.fail(failure{reason: repeatedName, at: second + 1})
+		if name := r.findRepeatedName(at); name != 0 {
+			return r.fail(failure{reason: repeatedName, at: name + 1})
 		}
 	}
 	r.memoBelow = r.steps - memoAfterSteps - memoAfterStepsPerToken*r.tape.Len()
