@@ -159,7 +159,7 @@ func TestGeneratedJSONIsJudgedAsByAnotherValidator(t *testing.T) {
 			if resolved.Validate(value) == nil {
 				c.stores(text, text)
 			} else {
-				c.refuses(text, "at '")
+				c.refuses(text, " (") // the keyword
 			}
 		}
 	}

@@ -127,6 +127,8 @@ type Encoder struct {
 	parser jsontree.Parser
 	// write gets the JSON as it was typed, and parsed. It may change the parsed form.
 	write func(dst, text []byte, v *jsontree.Value) ([]byte, error)
+	// writeText replaces write in a format that reads the JSON by itself.
+	writeText func(dst, text []byte) ([]byte, error)
 }
 
 // Append appends a key or a value that begins with the schema's id.
@@ -136,6 +138,9 @@ func (e *Encoder) Append(dst, json []byte) (_ []byte, err error) {
 }
 
 func (e *Encoder) appendPayload(dst, json []byte) ([]byte, error) {
+	if e.writeText != nil {
+		return e.writeText(dst, json)
+	}
 	v, err := e.parser.Parse(json)
 	if err != nil {
 		return nil, err

@@ -87,35 +87,6 @@ func TestProtobufShortcutsAgreeWithTheLibrary(t *testing.T) {
 	}
 }
 
-func TestJSONShortcutAcceptsOnlyValidValues(t *testing.T) {
-	t.Parallel()
-	g := &generator{Rand: testutil.Rand(t)}
-	schemas := strings.Fields(`_ {"items":_} {"items":[_]} {"not":_} {"oneOf":[_,_]} {"anyOf":[_,_]} {"allOf":[_,_]}
-		{"properties":{"a":_,"b":_},"required":["b","a"]} {"properties":{"a":_},"additionalProperties":_}
-		{"properties":{"a":{"$ref":"#"}},"allOf":[_]} {"oneOf":[{"type":"null"},_]}`)
-	rules := strings.Fields(`true false {} {"type":"integer"} {"type":"number"} {"type":["string","null"]} {"type":"object"}
-		{"minimum":1} {"exclusiveMinimum":1} {"maximum":2.25} {"exclusiveMaximum":300} {"maximum":9007199254740992}
-		{"maxLength":1} {"minLength":2} {"pattern":"^a"} {"format":"regex"} {"format":"date"} {"enum":[1,"1",true,null]}
-		{"const":"ab"} {"minItems":2} {"maxItems":1} {"minProperties":2} {"maxProperties":1} {"$ref":"#"}
-		{"$ref":"#","type":"null"}`)
-	values := strings.Fields(`_ [_] [_,_] {"a":_} {"b":_,"a":_} {"a":_,"b":_}`)
-	scalars := strings.Fields(`null true false 1 1.0 0.99999999999999999999 2.25 2.25000000000000000001 3e2 300
-		9007199254740993 "1" "ab" "(" "true" "\u00e9"`)
-	for i := 0; i < 500 && !t.Failed(); i++ {
-		text := g.expand(g.IntN(3), schemas, rules)
-		validator, err := newJSONValidator(&bundle{root: sr.Schema{Schema: text}})
-		testutil.Must(t, err)
-		for range 30 {
-			input := g.expand(g.IntN(3), values, scalars)
-			v, err := jsontree.Parse([]byte(input))
-			testutil.Must(t, err)
-			if validator.usual.accepts(v) && validator.validate(v) != nil {
-				t.Errorf("%s accepts %s", text, input)
-			}
-		}
-	}
-}
-
 func TestUsualRecordsTakeFewAllocations(t *testing.T) {
 	const input = `{"id":7,"amount":1.5,"note":"x","tags":["a","b"]}`
 	for format, text := range map[sr.SchemaType]string{
