@@ -112,7 +112,7 @@ func TestPatternsMatchAsInPackageRegexp(t *testing.T) {
 	t.Parallel()
 	random := testutil.Rand(t)
 	templates := strings.Fields(`__ ___ _|_ (_)* (_)+? (?:_)? (_){2,3} (?i:_) (?m:_) (?s:_)`)
-	leaves := strings.Fields(`a b é . ^ $ \b \B \d [^a] \p{Lu} \n () [^\x00-\x{10ffff}]`)
+	leaves := strings.Fields(`a b é . ^ $ \b \B \d [^a] \p{Lu} \n () [^\d\D]`)
 	for i := 0; i < 1000 && !t.Failed(); i++ {
 		text := expand(random, random.IntN(5), templates, leaves)
 		want := regexp.MustCompile(text)
