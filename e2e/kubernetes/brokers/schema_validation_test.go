@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kaas/internal/testkit/harness"
 )
 
 // Each record has a schema that was registered just before it, through either broker.
@@ -19,7 +21,7 @@ func TestValidationOnSeveralBrokers(t *testing.T) {
 	env, err := shared.Get()
 	must(t, err)
 	c := newManifestCluster(t, env)
-	c.StartOperator()
+	c.StartOperator(harness.Overrides("schema.registry.listeners=http://localhost:8081")...) // as in the chart
 	c.Start(0, 1)
 	const partitions = 4
 	client := c.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
