@@ -94,6 +94,9 @@ func cutID(data []byte) (id SchemaID, rest []byte, ok bool) {
 	return id, nil, false
 }
 
+// Rest returns the key or the value without a prefix.
+func (f *Framed) Rest() []byte { return f.payload }
+
 // Payload returns what follows the id, as a prefix has it. It copies if a header has the message index.
 func (f *Framed) Payload() []byte {
 	if len(f.index) == 0 {

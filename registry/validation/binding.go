@@ -40,7 +40,7 @@ func (c *check) useImage(image *state.Image) {
 
 // bind does not allocate for an id that the topic has had recently.
 func (c *check) bind(p *part, id framing.SchemaID, recordName string) binding {
-	c.spend(bindingSteps)
+	c.steps -= bindingSteps
 	key := bindingKey{c.topic, recordName, id, p.isKey, p.strategy}
 	found, kept := c.bindings[key]
 	if kept {
@@ -76,12 +76,12 @@ func (c *check) lookUp(strategy framing.Strategy, id framing.SchemaID, subject s
 func (c *check) schemasWith(id framing.SchemaID) iter.Seq[*state.Schema] {
 	return func(yield func(*state.Schema) bool) {
 		if id.ID == 0 {
-			c.spend(lookupSteps)
+			c.steps -= lookupSteps
 			c.image.SchemasWithGUID(id.GUID)(yield)
 			return
 		}
 		for context := range c.image.Contexts() {
-			c.spend(lookupSteps)
+			c.steps -= lookupSteps
 			if schema := c.image.Schema(context, id.ID); schema != nil && !yield(schema) {
 				return
 			}

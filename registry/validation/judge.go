@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"kaas/meta/config"
 	"kaas/meta/schemacheck"
 	"kaas/registry/format"
 	"kaas/registry/framing"
@@ -17,9 +16,8 @@ type part struct {
 	isKey    bool
 	header   string
 	strategy framing.Strategy
-	// idSuffices says that no checker is needed.
-	idSuffices bool
 	resolved
+	passed passed
 }
 
 // resolved is what is known about the last schema id. The records of a batch mostly have the same.
@@ -32,10 +30,8 @@ type resolved struct {
 	compiled   *state.Compiled
 }
 
-func newPart(role framing.Role, strategy string, rules *config.Topic) part {
-	p := part{role: role, isKey: role == framing.Key, header: role.Header(), strategy: framing.StrategyNamed(strategy)}
-	p.idSuffices = rules.ChecksOnlySchemaIDs() && p.strategy == framing.TopicName
-	return p
+func newPart(role framing.Role, strategy string) part {
+	return part{role: role, isKey: role == framing.Key, header: role.Header(), strategy: framing.StrategyNamed(strategy)}
 }
 
 // subject returns "" if it depends on a record name that is not known.
@@ -61,7 +57,7 @@ func (c *check) judge(p *part, header, data []byte) *fault {
 	if c.steps <= 0 {
 		return c.outOfSteps()
 	}
-	c.spend(1)
+	c.steps--
 	framed, err := framing.Split(header, data)
 	if err != nil {
 		p.resolved = resolved{}
@@ -70,24 +66,50 @@ func (c *check) judge(p *part, header, data []byte) *fault {
 	if framed.Schema != p.id || p.schema == nil {
 		p.resolved = resolved{id: framed.Schema, binding: c.bind(p, framed.Schema, "")}
 	}
-	if p.idSuffices && p.belongs {
+	recordType, value, f := c.selectType(p, &framed)
+	if f == nil && recordType != nil {
+		f = c.judgeValue(p, recordType, value)
+	}
+	if f == nil {
+		p.passed.remember(header, data[:len(data)-len(value)], recordType)
 		return nil
 	}
-	f := c.judgeContent(p, &framed)
 	// A newer image may have the schema, or give the id a meaning in the default context.
-	if f != nil && f != undecided && !c.isCurrent && (!p.belongs || p.schema.Context != "") {
+	if f != undecided && !c.isCurrent && (!p.belongs || p.schema.Context != "") {
 		return c.await(nil)
 	}
 	return f
 }
 
-func (c *check) judgeContent(p *part, framed *framing.Framed) *fault {
+// selectType finds the type of a record whose schema belongs to the subject. It is nil if the topic
+// checks only ids.
+func (c *check) selectType(p *part, framed *framing.Framed) (format.RecordType, []byte, *fault) {
 	if p.schema == nil {
-		return &fault{schemacheck.UnknownSchema, fmt.Errorf("the registry has no schema %v", p.id)}
+		return nil, nil, &fault{schemacheck.UnknownSchema, fmt.Errorf("the registry has no schema %v", p.id)}
 	}
-	if p.strategy == framing.TopicName && !p.belongs {
-		return p.wrongSubject()
+	byTopic, onlyID := p.strategy == framing.TopicName, c.rules.ChecksOnlySchemaIDs()
+	if byTopic && !p.belongs {
+		return nil, nil, p.wrongSubject()
 	}
+	if byTopic && onlyID {
+		return nil, framed.Rest(), nil
+	}
+	if f := c.findChecker(p); f != nil {
+		return nil, nil, f
+	}
+	recordType, value, err := framed.Select(p.compiled.Checker)
+	if err != nil {
+		return nil, nil, p.fault(schemacheck.Mismatch, err)
+	}
+	if !byTopic {
+		if f := c.judgeName(p, recordType.Name()); f != nil || onlyID {
+			return nil, value, f
+		}
+	}
+	return recordType, value, nil
+}
+
+func (c *check) findChecker(p *part) *fault {
 	if p.compiled == nil {
 		if p.schema.Type == format.JSON && c.place == schemacheck.OnEventLoop {
 			return undecided // A pattern that backtracks can take many milliseconds.
@@ -99,19 +121,14 @@ func (c *check) judgeContent(p *part, framed *framing.Framed) *fault {
 	if err := p.compiled.Err; err != nil {
 		return &fault{schemacheck.TooComplex, fmt.Errorf("schema %v cannot be used: %w", p.id, err)}
 	}
-	recordType, value, err := framed.Select(p.compiled.Checker)
-	if err != nil {
-		return p.fault(schemacheck.Mismatch, err)
-	}
-	if p.strategy != framing.TopicName {
-		if f := c.judgeName(p, recordType.Name()); f != nil || c.rules.ChecksOnlySchemaIDs() {
-			return f
-		}
-	}
+	return nil
+}
+
+func (c *check) judgeValue(p *part, recordType format.RecordType, value []byte) *fault {
 	limit := format.CheckSteps(len(value))
 	steps := min(limit, c.steps)
 	used, err := recordType.Check(value, steps)
-	c.spend(used)
+	c.steps -= used
 	switch {
 	case err == nil:
 		return nil

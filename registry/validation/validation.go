@@ -18,6 +18,7 @@ import (
 	"kaas/meta/config"
 	"kaas/meta/schemacheck"
 	"kaas/registry"
+	"kaas/registry/format"
 	"kaas/registry/framing"
 	"kaas/registry/state"
 )
@@ -74,8 +75,9 @@ type check struct {
 	// next is the index of the first record without a verdict.
 	next int32
 	// ended says that the rest of the batch is not checked.
-	ended  bool
-	result schemacheck.Result
+	ended        bool
+	stepsAtBegin int
+	result       schemacheck.Result
 }
 
 // request is what a check knows about one request.
@@ -99,12 +101,13 @@ func (c *check) Begin(topic string, rules *config.Topic) {
 	if c.place == schemacheck.OnWorker {
 		c.steps = limits.RecordCheckBatchSteps
 	}
+	c.stepsAtBegin = c.steps
 	c.parts = c.partSpace[:0]
 	if rules.KeySchemaValidation {
-		c.parts = append(c.parts, newPart(framing.Key, rules.KeySubjectStrategy, rules))
+		c.parts = append(c.parts, newPart(framing.Key, rules.KeySubjectStrategy))
 	}
 	if rules.ValueSchemaValidation {
-		c.parts = append(c.parts, newPart(framing.Value, rules.ValueSubjectStrategy, rules))
+		c.parts = append(c.parts, newPart(framing.Value, rules.ValueSubjectStrategy))
 	}
 }
 
@@ -121,7 +124,19 @@ func (c *check) Inspect(index int32, key, value []byte, headers batch.RawHeaders
 		if data == nil {
 			continue
 		}
-		f := c.judge(p, headers.Last(p.header), data)
+		header := headers.Last(p.header)
+		if last := &p.passed; header == nil && last.hasPrefix(data) || last.matches(header, data) {
+			if last.recordType == nil {
+				continue
+			}
+			payload := data[last.prefixBytes:]
+			used, err := last.recordType.Check(payload, min(format.CheckSteps(len(payload)), c.steps))
+			if err == nil {
+				c.steps -= used
+				continue
+			}
+		}
+		f := c.judge(p, header, data)
 		if f == nil {
 			continue
 		}
@@ -135,13 +150,8 @@ func (c *check) Inspect(index int32, key, value []byte, headers batch.RawHeaders
 	return true
 }
 
-func (c *check) spend(steps int) {
-	c.steps -= steps
-	c.result.Steps += steps
-}
-
 func (c *check) addFault(index int32, p *part, f *fault) {
-	c.spend(faultSteps)
+	c.steps -= faultSteps
 	c.result.Counts[f.reason]++
 	c.ended = f.reason == schemacheck.TooComplex || f.reason == schemacheck.Unavailable
 	most := limits.RecordErrors
@@ -202,7 +212,10 @@ func (c *check) await(uncompiled *part) *fault {
 }
 
 // Result implements schemacheck.Check.
-func (c *check) Result() *schemacheck.Result { return &c.result }
+func (c *check) Result() *schemacheck.Result {
+	c.result.Steps = c.stepsAtBegin - c.steps
+	return &c.result
+}
 
 // Release implements schemacheck.Check.
 func (c *check) Release() {

@@ -48,13 +48,13 @@ func (l *lagging) CatchUp(ctx context.Context) (*state.Image, error) {
 }
 
 type fixture struct {
-	t         *testing.T
+	t         testing.TB
 	leader    *memregistry.Registry
 	log       *lagging
 	validator *Validator
 }
 
-func newFixture(t *testing.T, o registry.Options) *fixture {
+func newFixture(t testing.TB, o registry.Options) *fixture {
 	leader := memregistry.New(o)
 	log := &lagging{Log: leader.Log, image: leader.Log.Image()}
 	return &fixture{t, leader, log, New(leader.Service, log)}
@@ -80,7 +80,7 @@ func inHeader(name, value []byte) batch.Record {
 	return batch.Record{Value: value, Headers: []batch.Header{{Key: []byte("__value_schema_id"), Value: name}}}
 }
 
-func rulesOf(t *testing.T, settings ...string) *config.Topic {
+func rulesOf(t testing.TB, settings ...string) *config.Topic {
 	overrides := map[string]string{config.ValueValidationKey: "true"}
 	for _, setting := range settings {
 		key, value, _ := strings.Cut(setting, "=")
@@ -91,7 +91,7 @@ func rulesOf(t *testing.T, settings ...string) *config.Topic {
 	return &rules
 }
 
-func batchOf(t *testing.T, records ...batch.Record) batch.View {
+func batchOf(t testing.TB, records ...batch.Record) batch.View {
 	var builder batch.Builder
 	for _, r := range records {
 		builder.Append(0, r.Key, r.Value, r.Headers...)
@@ -326,4 +326,63 @@ func TestEventLoopDoesLittleAndNeverWaits(t *testing.T) {
 			t.Errorf("a batch allocates %v times", n)
 		}
 	})
+}
+
+// A record after a valid one takes a shortcut, which must give the verdict that it gets alone.
+func TestVerdictDoesNotDependOnTheRecordBefore(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, registry.Options{})
+	own := f.register("orders-value", format.Protobuf, protobufOrder)
+	f.register("shop.Refund", format.Protobuf, protobufOrder)
+	other := f.register("other", format.Avro, `"string"`)
+	var records []batch.Record
+	for _, name := range []func(*state.Schema, string) []byte{framed, byGUID} {
+		for _, s := range []*state.Schema{own, other} {
+			for _, index := range []string{"", "\x00", "\x02\x02", "\x02\x04"} {
+				for _, payload := range []string{"", "\x0a\x08abcdefgh", "\x08\x01"} {
+					records = append(records, value(name(s, index+payload)), inHeader(name(s, index), []byte(payload)),
+						inHeader(name(s, ""), name(own, index+payload)), inHeader(name(s, ""), []byte(index+payload)))
+				}
+			}
+		}
+	}
+	for _, setting := range []string{"schema.validation.depth=full", "schema.validation.depth=id", "confluent.value.subject.name.strategy=RecordNameStrategy"} {
+		rules := rulesOf(t, setting)
+		fails := func(records ...batch.Record) bool { return len(f.check(rules, records...).Faults) > 0 }
+		for _, before := range records {
+			if fails(before) {
+				continue
+			}
+			for _, r := range records {
+				if fails(before, r) != fails(r) {
+					t.Errorf("%s: %q changes the verdict on %q", setting, before, r)
+				}
+			}
+		}
+	}
+}
+
+func BenchmarkBatch(b *testing.B) {
+	f := newFixture(b, registry.Options{})
+	s := f.register("orders-value", format.Avro, `"string"`)
+	const records = 600
+	v := batchOf(b, slices.Repeat([]batch.Record{value(framed(s, "\x86\x03"+strings.Repeat("a", 195)))}, records)...)
+	for _, depth := range []string{"none", "id", "full"} {
+		b.Run(depth, func(b *testing.B) {
+			var inspector batch.Inspector
+			rules := rulesOf(b, "schema.validation.depth="+strings.Replace(depth, "none", "id", 1))
+			f.expect(rules, value(framed(s, "\x00")), "")
+			for b.Loop() {
+				c := f.validator.NewCheck(schemacheck.OnEventLoop)
+				c.Begin("orders", rules)
+				if depth != "none" {
+					inspector = c
+				}
+				_, err := v.SummarizeWith(batch.Bounds{}, inspector)
+				testutil.Must(b, err)
+				c.Release()
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*records), "ns/record")
+		})
+	}
 }
