@@ -120,7 +120,7 @@ func lookupForm(query url.Values) *form {
 // parseSchemaID reads a GUID, an id in any context, or :.CONTEXT:ID. It returns nil for other texts.
 func parseSchemaID(text string) func(*state.Schema) bool {
 	if guid, err := uuid.Parse(text); err == nil {
-		return func(s *state.Schema) bool { return s.GUID == guid }
+		return func(s *state.Schema) bool { return s.HasGUID(guid) }
 	}
 	context, number := state.Split(text)
 	id, err := strconv.ParseInt(number, 10, 32)

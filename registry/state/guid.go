@@ -43,6 +43,11 @@ func (c Content) otherGUIDs(own uuid.UUID, sum Sum) (others []uuid.UUID) {
 	return others
 }
 
+// HasGUID reports whether a record can name the schema by a GUID.
+func (s *Schema) HasGUID(guid uuid.UUID) bool {
+	return s.GUID == guid || slices.Contains(s.otherGUIDs, guid)
+}
+
 // guid is for a schema whose MD5 is taken.
 func (s Sum) guid() uuid.UUID { return uuid.UUID(s[:len(uuid.UUID{})]) }
 

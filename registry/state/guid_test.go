@@ -41,7 +41,7 @@ func (r fixture) expectGUIDs(id int32, guids ...string) {
 	for _, guid := range guids {
 		version, err := r.Service.SchemaByGUID(r.t.Context(), trusted, guid)
 		testutil.Must(r.t, err)
-		if s := version.Schema; s.ID != id || s.GUID.String() != guids[0] {
+		if s := version.Schema; s.ID != id || s.GUID.String() != guids[0] || !s.HasGUID(uuid.MustParse(guid)) {
 			r.t.Errorf("%s finds id %d with the GUID %s, want %d and %s", guid, s.ID, s.GUID, id, guids[0])
 		}
 	}
