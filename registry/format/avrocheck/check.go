@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"math/bits"
 
 	"kaas/internal/limits"
 	"kaas/registry/format"
@@ -60,24 +61,15 @@ func (w *walker) run(data []byte, pos int, of op, times, depth int) int {
 			}
 			// isSmall says that head is a whole varint, and that its value head/2 is not negative.
 			isSmall := head&0x81 == 0
-			switch o.code {
-			case opNull:
-				continue
-			case opBoolean:
-				if head <= 1 {
-					pos++
+			// The usual types come first. These comparisons are faster than the jump through a table
+			// that a switch on the code becomes.
+			switch {
+			case o.code == opString:
+				if end := pos + 1 + head>>1; isSmall && end <= len(data) && scan.IsASCII(data[pos+1:end]) {
+					pos = end
 					continue
 				}
-			case opInt:
-				if head < 0x80 {
-					pos++
-					continue
-				}
-				if size := scan.VarintBytes(data[pos:]); size < intBytes {
-					pos += size
-					continue
-				}
-			case opLong:
+			case o.code == opLong:
 				if head < 0x80 {
 					pos++
 					continue
@@ -86,27 +78,7 @@ func (w *walker) run(data []byte, pos int, of op, times, depth int) int {
 					pos += size
 					continue
 				}
-			case opString:
-				if end := pos + 1 + head>>1; isSmall && end <= len(data) && scan.IsASCII(data[pos+1:end]) {
-					pos = end
-					continue
-				}
-			case opBytes, opDecimal:
-				if end := pos + 1 + head>>1; isSmall && end <= len(data) && head > 0 {
-					pos = end
-					continue
-				}
-			case opFixed:
-				if int(o.size) <= len(data)-pos {
-					pos += int(o.size)
-					continue
-				}
-			case opEnum:
-				if isSmall && head>>1 < int(o.size) {
-					pos++
-					continue
-				}
-			case opUnion:
+			case o.code == opUnion:
 				branch := head >> 1
 				if isSmall && branch < int(o.size) {
 					pos++
@@ -116,16 +88,47 @@ func (w *walker) run(data []byte, pos int, of op, times, depth int) int {
 				w.Steps--
 				o = &w.ops[int(o.first)+branch]
 				goto dispatch
-			case opRecord:
+			case o.code == opInt:
+				if head < 0x80 {
+					pos++
+					continue
+				}
+				if size := scan.VarintBytes(data[pos:]); size < intBytes {
+					pos += size
+					continue
+				}
+			case o.code == opNull:
+				continue
+			case o.code == opFixed:
+				if int(o.size) <= len(data)-pos {
+					pos += int(o.size)
+					continue
+				}
+			case o.code == opBoolean:
+				if head <= 1 {
+					pos++
+					continue
+				}
+			case o.code == opEnum:
+				if isSmall && head>>1 < int(o.size) {
+					pos++
+					continue
+				}
+			case o.code == opRecord:
 				if pos = w.run(data, pos, *o, 1, depth+1); pos == scan.Failed {
 					return w.failedAt(of, i, item)
 				}
 				continue
-			case opArray, opMap:
+			case o.code == opArray, o.code == opMap:
 				if pos = w.blocks(data, pos, *o, depth+1); pos == scan.Failed {
 					return w.failedAt(of, i, item)
 				}
 				continue
+			case o.code == opBytes, o.code == opDecimal:
+				if end := pos + 1 + head>>1; isSmall && end <= len(data) && head > 0 {
+					pos = end
+					continue
+				}
 			}
 			if pos = w.scalar(data, pos, *o, depth); pos == scan.Failed {
 				return w.failedAt(of, i, item)
@@ -172,8 +175,12 @@ func (w *walker) blocks(data []byte, pos int, of op, depth int) int {
 		case item.code == opFixed && count*int64(item.size) <= left:
 			pos += int(count) * int(item.size)
 		default:
-			if pos = w.run(data, pos, of, int(count), depth); pos == scan.Failed {
-				return w.InItem(done + w.failedItem)
+			skipped := 0
+			if item.code == opInt || item.code == opLong {
+				pos, skipped = w.skipNumbers(data, pos, int(count), item.code)
+			}
+			if pos = w.run(data, pos, of, int(count)-skipped, depth); pos == scan.Failed {
+				return w.InItem(done + skipped + w.failedItem)
 			}
 		}
 		if pos == scan.Failed {
@@ -186,6 +193,22 @@ func (w *walker) blocks(data []byte, pos int, of op, depth int) int {
 		done += int(count)
 	}
 	return scan.Failed
+}
+
+// skipNumbers passes the ints or longs of a block, eight bytes at a time. It leaves the rest to run:
+// near the end of the block or of the steps, and from the first number that may be too large.
+func (w *walker) skipNumbers(data []byte, pos, count int, of code) (end, skipped int) {
+	for ; count-skipped >= 8 && w.Steps > 0; w.Steps-- {
+		ends := scan.VarintEnds(data[pos:])
+		// This has a bit for each byte that has an end in itself or in one of the next three.
+		covered := ends | ends>>8 | ends>>16 | ends>>24
+		if ends == 0 || of == opInt && bits.OnesCount64(covered<<24) < intBytes {
+			break
+		}
+		pos += bits.Len64(ends) / 8
+		skipped += bits.OnesCount64(ends)
+	}
+	return pos, skipped
 }
 
 // empty counts values that have no bytes.

@@ -194,6 +194,9 @@ func (g *generator) blocks(depth int) sample {
 	s.value = func() (encoded string) {
 		for range g.IntN(3) {
 			count, items := 1+g.Int64N(3), ""
+			if item.label == "int" || item.label == "long" {
+				count += g.Int64N(20)
+			}
 			for range count {
 				if s.label == "map" {
 					items += g.text()

@@ -3,6 +3,7 @@ package protocheck
 import (
 	"encoding/binary"
 	"fmt"
+	"math/bits"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -216,8 +217,8 @@ func (w *walker) packed(f *field, data []byte, pos int) int {
 		return scan.Failed
 	}
 	for pos != scan.Failed && pos < end {
-		if size := scan.VarintsBytes(data[pos:]); size > 0 {
-			pos += size
+		if ends := scan.VarintEnds(data[pos:]); ends != 0 {
+			pos += bits.Len64(ends) / 8
 		} else {
 			_, pos = w.varint(data, pos)
 		}

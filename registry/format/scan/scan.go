@@ -7,7 +7,6 @@ import (
 	"math/bits"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"kaas/registry/format"
 )
@@ -16,12 +15,6 @@ import (
 const Failed = -1
 
 const (
-	// ShortTextBytes is the longest text whose test for ASCII is part of the step of its field.
-	ShortTextBytes = 64
-	// These amounts take about as long as the visit of a value.
-	asciiBytesPerStep = 32
-	utf8BytesPerStep  = 4
-
 	pathBytes = 200
 	nameBytes = 100
 	ellipsis  = "…"
@@ -102,62 +95,15 @@ func FieldName(name string) string {
 // StringBytes estimates the heap that the contents of a string take.
 func StringBytes(s string) int64 { return int64(len(s)+7) &^ 7 }
 
-// Text sets Err unless the bytes are UTF-8.
-func (s *State) Text(text []byte) (ok bool) {
-	if !s.Spend(len(text) / asciiBytesPerStep) {
-		return false
+// VarintEnds has the high bit of each byte that ends a varint, among the first 8 bytes of data. It is 0
+// if data is shorter.
+func VarintEnds(data []byte) uint64 {
+	if len(data) < 8 {
+		return 0
 	}
-	rest := text
-	for len(rest) >= 32 {
-		words := binary.LittleEndian.Uint64(rest) | binary.LittleEndian.Uint64(rest[8:]) |
-			binary.LittleEndian.Uint64(rest[16:]) | binary.LittleEndian.Uint64(rest[24:])
-		if words&highBits != 0 {
-			break
-		}
-		rest = rest[32:]
-	}
-	if len(rest) < 32 && IsASCII(rest) {
-		return true
-	}
-	if !s.Spend(len(rest) / utf8BytesPerStep) {
-		return false
-	}
-	if !utf8.Valid(rest) {
-		s.Fail("the string is not UTF-8")
-		return false
-	}
-	return true
-}
-
-// IsASCII is for short texts. It is small enough to be inlined.
-func IsASCII(text []byte) bool {
-	var seen uint64
-	if len(text) < 8 {
-		for _, c := range text {
-			seen |= uint64(c)
-		}
-	} else {
-		seen = binary.LittleEndian.Uint64(text[len(text)-8:])
-		for ; len(text) > 8; text = text[8:] {
-			seen |= binary.LittleEndian.Uint64(text)
-		}
-	}
-	return seen&highBits == 0
+	return ^binary.LittleEndian.Uint64(data) & highBits
 }
 
 // VarintBytes returns the size of the varint at the start of data, or 9 if that is longer than 8 bytes
 // or data is shorter. It has no loop, whose end the processor could not predict.
-func VarintBytes(data []byte) int {
-	if len(data) < 8 {
-		return 9
-	}
-	return bits.TrailingZeros64(^binary.LittleEndian.Uint64(data)&highBits)/8 + 1
-}
-
-// VarintsBytes returns the size of all whole varints in the first 8 bytes of data, or 0 if data is shorter.
-func VarintsBytes(data []byte) int {
-	if len(data) < 8 {
-		return 0
-	}
-	return bits.Len64(^binary.LittleEndian.Uint64(data)&highBits) / 8
-}
+func VarintBytes(data []byte) int { return bits.TrailingZeros64(VarintEnds(data))/8 + 1 }
