@@ -55,6 +55,11 @@ func (w *walker) message(m *message, data []byte, pos int, group protowire.Numbe
 	start := pos
 	missing := m.required
 	for uint(pos) < uint(len(data)) {
+		if m.byTag[data[pos]&0x7f] != noShortcut {
+			if pos = w.usualFields(m, data, pos); uint(pos) >= uint(len(data)) {
+				break
+			}
+		}
 		if !w.Spend(1) {
 			return scan.Failed
 		}
@@ -142,6 +147,43 @@ func (w *walker) message(m *message, data []byte, pos int, group protowire.Numbe
 		return w.Fail("a group has no end")
 	}
 	w.mayLackRequired = w.mayLackRequired || missing != 0
+	return pos
+}
+
+// usualFields passes fields while they have a shortcut and are valid, and while steps are left. It is a
+// function of its own because a loop without calls keeps its variables in registers.
+func (w *walker) usualFields(m *message, data []byte, pos int) int {
+	steps := w.Steps
+fields:
+	for ; steps > 0 && pos >= 0 && pos < len(data)-1; steps-- {
+		tag, head := data[pos], int(data[pos+1])
+		if tag >= 0x80 {
+			break
+		}
+		switch how := m.byTag[tag]; {
+		case how == shortText:
+			end := pos + 2 + head
+			if head > scan.ShortTextBytes || end > len(data) || !scan.IsASCII(data[pos+2:end]) {
+				break fields
+			}
+			pos = end
+		case how == shortVarint && head < 0x80:
+			pos += 2
+		case how == shortVarint:
+			size := scan.VarintBytes(data[pos+1:])
+			if size > 8 {
+				break fields
+			}
+			pos += 1 + size
+		case how == shortFixed64 && pos+1+8 <= len(data):
+			pos += 1 + 8
+		case how == shortBytes && head < 0x80 && pos+2+head <= len(data):
+			pos += 2 + head
+		default:
+			break fields
+		}
+	}
+	w.Steps = steps
 	return pos
 }
 

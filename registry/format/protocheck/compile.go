@@ -60,7 +60,24 @@ type field struct {
 
 func (f *field) isPackable() bool { return f.isRepeated && f.kind < kindGroup }
 
+// shortcut says how a usual field is checked without a look at its entry in the table.
+type shortcut uint8
+
+const (
+	noShortcut shortcut = iota
+	shortText
+	shortBytes
+	shortVarint
+	shortFixed64
+)
+
+var shortcuts = [kindMessage + 1]shortcut{
+	kindText: shortText, kindBytes: shortBytes, kindVarint: shortVarint, kindFixed64: shortFixed64,
+}
+
 type message struct {
+	// byTag is for the tags of one byte. A required field has no shortcut.
+	byTag [0x80]shortcut
 	// byNumber has the low numbers, with nil for the unknown ones.
 	byNumber []*field
 	// required has the bits of the required fields. If they are too many, it has one that no field has.
@@ -144,6 +161,11 @@ func Compile(file protoreflect.FileDescriptor, declared DeclaredEntries) format.
 	}
 	watchRequired(all)
 	for _, m := range all {
+		for _, f := range m.fields {
+			if tag := protowire.EncodeTag(f.number, f.wire); tag < uint64(len(m.byTag)) && !f.isRequired {
+				m.byTag[tag] = shortcuts[f.kind]
+			}
+		}
 		c.heapBytes += int64(unsafe.Sizeof(*m)) + scan.StringBytes(m.name) +
 			sliceBytes(m.fields) + sliceBytes(m.byNumber) + sliceBytes(m.watched)
 	}
