@@ -19,6 +19,7 @@ import (
 // over what is equal. A changed scalar is replaced where it stands. A mapping or a list gets a plan:
 // which entries go, and which are added where. layout.go turns that into edits for block or flow
 // style. Only new values are encoded, so every other byte stays, also the comment above an entry that goes.
+// The comments inside a value that is replaced stay too (comments.go).
 //
 // A wanted value of the type json.RawMessage replaces the old one whole, and keeps its order.
 type editor struct {
@@ -27,6 +28,7 @@ type editor struct {
 	indent  int  // of one level
 	isJSON  bool // new text must be JSON too
 	root    *yaml.Node
+	scalars []span // nil until scalarAround needs them
 
 	edits []edit
 	err   error
@@ -59,7 +61,7 @@ func editText(text string, root *yaml.Node, have, want map[string]any) (string, 
 	done := 0
 	for _, edit := range e.edits {
 		out.WriteString(text[done:max(done, edit.start)]) // two removals may claim the same space
-		if edit.lines && !strings.HasSuffix(out.String(), "\n") {
+		if edit.lines && out.Len() > 0 && !strings.HasSuffix(out.String(), "\n") {
 			out.WriteString(e.newline)
 		}
 		out.WriteString(edit.text)
@@ -143,10 +145,14 @@ func (e *editor) replaceValue(old *yaml.Node, at place, want any) {
 	node := e.node(raw)
 	start, end := e.start(old), e.end(old)
 	isBlock := len(node.Content) > 0 && !at.inFlow && (len(old.Content) == 0 || isBlockCollection(old))
+	if !isBlockCollection(old) {
+		e.keepComments(start, end)
+	}
 	switch {
 	case isBlockCollection(old):
 		p := e.newPlan(old)
 		first, last := p.entries[0], p.entries[len(p.entries)-1]
+		e.keepComments(e.lineStart(first.start), e.linesEnd(last))
 		if isBlock {
 			e.insertLines(e.lineStart(first.start), e.block(node, at.margin+e.indent))
 		} else {

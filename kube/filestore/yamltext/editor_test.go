@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -285,6 +286,26 @@ func TestManyChangesAtOnceAreEditedInPlace(t *testing.T) {
 	}
 }
 
+func TestReplacedValueKeepsItsComments(t *testing.T) {
+	t.Parallel()
+	random := testutil.Rand(t)
+	marks := regexp.MustCompile(`# é, k\d+|#k\d+: \[|# it's k\d+`)
+	comments := func(text string) []string { return slices.Sorted(slices.Values(marks.FindAllString(text, -1))) }
+	for range 2000 {
+		a, have := writeDocument(random)
+		text := strings.Join(a.lines, a.pick("\n", "\r\n"))
+		entry := a.entries[a.IntN(len(a.entries))]
+		values := []any{"new", []any{"new"}, []any{map[string]any{"new": true, "too": true}}}
+		want := changed(have, entry.path, func(any) any { return values[a.IntN(len(values))] })
+		patch := DiffPatch(have, want.(map[string]any))
+		after, err := Patch(text, []Change{{Key: "spec", Merge: patch}})
+		if err != nil || !slices.Equal(comments(after.Text), comments(text)) ||
+			!strings.HasSuffix(strings.ReplaceAll(after.Text, "\r", ""), lastLines) {
+			t.Fatalf("%v (%v) made\n%s\nof\n%s", patch, err, after.Text, text)
+		}
+	}
+}
+
 func TestEditsFollowTheAuthorsStyle(t *testing.T) {
 	t.Parallel()
 	for _, c := range [][3]string{
@@ -300,6 +321,11 @@ func TestEditsFollowTheAuthorsStyle(t *testing.T) {
 		{"{\n  \"spec\": {\n    \"a\": 1,\n    \"b\": 2\n  }\n}", `{"b":null}`, "{\n  \"spec\": {\n    \"a\": 1\n  }\n}"},
 		{"{\n  \"spec\": {\n    \"a\": 1\n  }\n}", `{"b":"x"}`, "{\n  \"spec\": {\n    \"a\": 1,\n    \"b\": \"x\"\n  }\n}"},
 		{"x: &d {a: 1}\nspec:\n  c: *d # same\n", `{"c":{"b":2}}`, "x: &d {a: 1}\nspec:\n  c: # same\n    a: 1\n    b: 2\n"},
+		{"spec:\n  a: # 1\n    - x # 2\n    # 3\n    - '# z' # 4\n  b: 1\n", `{"a":"w"}`, "spec:\n  a: w # 1\n    # 2\n    # 3\n    # 4\n  b: 1\n"},
+		{"spec:\n  a: [x, # 1\n    z#z] # 2\n", `{"a":"w"}`, "spec:\n  # 1\n  a: w # 2\n"},
+		{"spec:\n  a: | # 1\n    # x\n", `{"a":"w"}`, "spec:\n  # 1\n  a: w\n"},
+		{"spec:\n  a:\n  - x # 1\n  - z\n", `{"a":["w","z"]}`, "spec:\n  a:\n  # 1\n  - w\n  - z\n"},
+		{"spec: {a: \"x\n  z\", b: [ # 1\n  ]}", `{"b":1}`, "# 1\nspec: {a: \"x\n  z\", b: 1}"},
 		{"spec:\n  ? a\n  : 1 # odd\n", `{"b":2}`, "spec:\n  a: 1 # odd\n  b: 2\n"},
 	} {
 		change := Change{Key: "spec"}

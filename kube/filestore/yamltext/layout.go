@@ -13,6 +13,8 @@ type plan struct {
 	isFlow  bool
 	entries []entry
 	tail    []string // the text of the entries that are added after all others
+	// replaces says that a list gets new items, which take the place of the removed ones.
+	replaces bool
 }
 
 // entry is a key with its value, or an item with its dash.
@@ -60,11 +62,11 @@ func (e *editor) layOut(p *plan, at place) {
 		switch {
 		case !entry.removed:
 		case !e.beginsLine(entry.start): // the dash before it stays
-			e.replace(e.spacesBefore(entry.start), e.lineBreak(entry.end), "")
+			e.remove(p, entry, span{e.spacesBefore(entry.start), e.lineBreak(entry.end)})
 		case entry.moved:
-			e.replace(e.linesStart(entry), e.linesEnd(entry), "")
+			e.remove(p, entry, span{e.linesStart(entry), e.linesEnd(entry)})
 		default:
-			e.replace(e.lineStart(entry.start), e.linesEnd(entry), "")
+			e.remove(p, entry, span{e.lineStart(entry.start), e.linesEnd(entry)})
 		}
 	}
 	end := e.linesEnd(p.entries[len(p.entries)-1])
@@ -81,6 +83,17 @@ func (e *editor) layOut(p *plan, at place) {
 	}
 	lead := e.skipProperties(at.lead)
 	e.replace(lead, lead, empty)
+}
+
+// remove takes out the text of an entry. Its comments go with it only if nothing takes its place.
+func (e *editor) remove(p *plan, entry entry, text span) {
+	switch {
+	case entry.moved && p.isFlow: // textOf has those up to its end
+		e.keepComments(entry.end, text.end)
+	case !entry.moved && p.replaces:
+		e.keepComments(text.start, text.end)
+	}
+	e.replace(text.start, text.end, "")
 }
 
 // linesStart is where the lines of an entry in block style begin, with the comment above it.
@@ -108,7 +121,7 @@ func (e *editor) layOutFlow(p *plan) {
 	for i, entry := range p.entries {
 		afterComma := e.next(entry.end, ",")
 		if entry.removed {
-			e.removeFromFlow(entry.start, afterComma, anyKept)
+			e.remove(p, entry, e.spanInFlow(entry.start, afterComma, anyKept))
 			continue
 		}
 		anyKept = true
@@ -148,8 +161,8 @@ func (e *editor) separatorAt(start int) string {
 	return ", "
 }
 
-// removeFromFlow removes an entry with its comma, and its lines or the space on one side of it.
-func (e *editor) removeFromFlow(start, end int, followsAnother bool) {
+// spanInFlow is an entry with its comma, and its lines or the space on one side of it.
+func (e *editor) spanInFlow(start, end int, followsAnother bool) span {
 	switch {
 	case e.beginsLine(start) && e.endsLine(end):
 		start, end = e.lineStart(start), e.lineEnd(end)
@@ -158,5 +171,5 @@ func (e *editor) removeFromFlow(start, end int, followsAnother bool) {
 	case !e.endsLine(end) && e.at(end-1) == ',':
 		end = e.spacesAfter(end)
 	}
-	e.replace(start, end, "")
+	return span{start, end}
 }

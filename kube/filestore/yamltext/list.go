@@ -33,6 +33,7 @@ func (e *editor) planList(node *yaml.Node, have, want []any) *plan {
 		}
 		switch {
 		case origin < 0:
+			p.replaces = true
 			p.tail = append(p.tail, e.newEntry(p, "["+e.json(want[i])+"]"))
 		case origin < next:
 			p.entries[origin].moved = true
