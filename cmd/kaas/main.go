@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	_ "kaas/cmd/kaas/firstgc"
 	"kaas/internal/flags"
 )
 
