@@ -23,7 +23,7 @@ import (
 // override of spec.quotas, which stands in the KafkaUser as an annotation
 // (meta.QuotaOverrideAnnotation): one patch for each user, and the answer comes when it
 // is in force. An override ends when it loses its last key or says the same as spec.quotas,
-// and spec.quotas counts again.
+// and spec.quotas counts again. Without an override, removing the last key of spec.quotas is refused.
 // For a user without a KafkaUser, admin.compatibility=kafka creates one; otherwise the quotas last
 // until the broker stops. Every other entity has a KafkaQuota, which is deleted with its last key.
 //
@@ -202,7 +202,12 @@ func isSpecQuotas(resource *meta.KafkaUser, quotas map[string]float64) bool {
 func (a *Admin) quotaPatch(resource *meta.KafkaUser, changes map[string]*float64) ([]byte, error) {
 	metadata := map[string]any{"resourceVersion": resource.Metadata.ResourceVersion}
 	_, overridden := resource.Metadata.Annotations[meta.QuotaOverrideAnnotation]
-	switch next := quota.Merge(a.quotasOf(resource), changes); {
+	have := a.quotasOf(resource)
+	switch next := quota.Merge(have, changes); {
+	case len(next) == 0 && len(have) > 0 && !overridden:
+		// An override cannot be empty, so the quotas would stay in force.
+		return nil, fail(kerr.InvalidRequest, "A request cannot remove the last quota that spec.quotas of KafkaUser %s sets; "+
+			"remove it from the manifest, or set admin.compatibility=kafka.", resource.Metadata.Name)
 	case len(next) > 0 && !isSpecQuotas(resource, next):
 		metadata["annotations"] = map[string]any{meta.QuotaOverrideAnnotation: auth.FormatQuotaOverride(next)}
 	case overridden && len(resource.Metadata.Annotations) == 1 && !a.RemoteStore:

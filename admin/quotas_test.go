@@ -382,3 +382,19 @@ func TestEndingAnOverrideKeepsAnnotationsThatTheStoreHides(t *testing.T) {
 		t.Errorf("got %s and %v, want %s", patch, err, want)
 	}
 }
+
+func TestRemovingTheLastQuotaOfASpecIsNotReportedAsDone(t *testing.T) {
+	t.Parallel()
+	for mode, want := range map[string]struct {
+		code    int16
+		inForce string
+	}{"resources": {42, "alice producer_byte_rate=1000"}, "kafka": {0, ""}} {
+		h := newHarness(t, harnessOptions{quotas: true, overrides: []string{"admin.compatibility=" + mode}})
+		h.mustCreateUser("alice", "")
+		h.patchUser("alice", `{"spec":{"quotas":{"producerByteRate":1000}}}`)
+		codes := h.alterQuotas(1, false, quotaChange("alice", map[string]float64{"producer_byte_rate": math.NaN()}))
+		if _, got := h.describeQuotas(1, "user=alice"); !equalCodes(codes, want.code) || got != want.inForce {
+			t.Errorf("%s: got %v, and %q is in force", mode, codes, got)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -276,6 +277,11 @@ func (d *Directory) note(event meta.Event) (changed bool) {
 			override = old.account.QuotaOverride
 		}
 		d.options.Logger.Warn("the quota override of a KafkaUser is refused; the previous override still applies", "resource", name, "user", next.account.Name, "error", err)
+	}
+	edited := old != nil && !maps.Equal(old.account.Quotas, next.account.Quotas)
+	if edited && override != nil && !maps.Equal(override, next.account.Quotas) {
+		d.options.Logger.Warn("an edit of spec.quotas has no effect until the annotation "+meta.QuotaOverrideAnnotation+" is removed",
+			"resource", name, "user", next.account.Name)
 	}
 	next.account = next.account.withOverride(override)
 	return true

@@ -32,6 +32,15 @@ func (u *User) QuotasInForce() map[string]float64 {
 	return u.Quotas
 }
 
+// HidesSpecQuotas reports whether an override keeps quotas of a resource's spec out of force.
+func HidesSpecQuotas(resource *meta.KafkaUser) bool {
+	if _, overridden := resource.Metadata.Annotations[meta.QuotaOverrideAnnotation]; !overridden {
+		return false
+	}
+	quotas, override, err := ParseQuotas(resource)
+	return err == nil && !maps.Equal(quotas, override) && len(quotas) > 0
+}
+
 // ParseQuotas reads what a resource says of quotas, in its spec and over it.
 func ParseQuotas(resource *meta.KafkaUser) (quotas, override map[string]float64, err error) {
 	if quotas, err = specQuotas(resource.Spec.Quotas); err == nil {
@@ -72,7 +81,10 @@ func specQuotas(part map[string]any) (map[string]float64, error) {
 }
 
 func checkRate(key string, value float64) error {
-	if !(value > 0) || math.IsInf(value, 0) {
+	if math.IsInf(value, 1) {
+		return quota.CheckValue(key, value)
+	}
+	if !(value > 0) {
 		return fmt.Errorf("%s is %v; it must be above 0", key, value)
 	}
 	return nil

@@ -30,7 +30,7 @@ func TestParseQuotaOverride(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "key=value", "producer_byte_rate": "key=value", "producer_byte_rate=1,": "key=value", `{"producer_byte_rate":1}`: "key=value",
 		"producerByteRate=1": "valid keys are", "=1": "valid keys are", "producer_byte_rate=": "not a number", "producer_byte_rate=many": "not a number", "producer_byte_rate=1e999": "not a number",
-		"producer_byte_rate=0": "above 0", "producer_byte_rate=-1": "above 0", "producer_byte_rate=NaN": "above 0", "producer_byte_rate=+Inf": "above 0",
+		"producer_byte_rate=0": "above 0", "producer_byte_rate=-1": "above 0", "producer_byte_rate=NaN": "above 0", "producer_byte_rate=+Inf": "must be finite",
 		"producer_byte_rate=1,producer_byte_rate=1": "twice", strings.Repeat("x", 1<<20): "key=value", strings.Repeat("x", 1<<20) + "=1": "valid keys are",
 	} {
 		got, err := parse(text)

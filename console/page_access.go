@@ -180,21 +180,19 @@ func (c *Console) quotas(p *page) error {
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b quotaRow) int {
-		return cmp.Or(cmp.Compare(quotaName(a.User), quotaName(b.User)), cmp.Compare(quotaName(a.ClientID), quotaName(b.ClientID)), cmp.Compare(quotaName(a.IP), quotaName(b.IP)))
+		return cmp.Or(cmp.Compare(a.User.Shown(), b.User.Shown()), cmp.Compare(a.ClientID.Shown(), b.ClientID.Shown()), cmp.Compare(a.IP.Shown(), b.IP.Shown()))
 	})
 	rows = matching(rows, p.Query, func(r quotaRow) string { return r.String() + " " + r.key })
 	value := numberColumn("Per broker", formatShort, func(r quotaRow) float64 { return r.value })
 	value.text = quotaRow.text
 	p.Tables = []*table{pagedTable("quotas", "", p.Query, rows,
-		textColumn("User", func(r quotaRow) string { return quotaName(r.User) }),
-		textColumn("Client id", func(r quotaRow) string { return quotaName(r.ClientID) }),
-		textColumn("Address", func(r quotaRow) string { return quotaName(r.IP) }),
+		textColumn("User", func(r quotaRow) string { return r.User.Shown() }),
+		textColumn("Client id", func(r quotaRow) string { return r.ClientID.Shown() }),
+		textColumn("Address", func(r quotaRow) string { return r.IP.Shown() }),
 		textColumn("Quota", func(r quotaRow) string { return r.key }),
 		value).ifEmpty(p.noMatchOr("No quotas yet. Set one with: kaas quotas set"))}
 	return nil
 }
-
-func quotaName(n quota.Name) string { return cmp.Or(n.Value, toneIf(n.Present, "<default>")) }
 
 func (r quotaRow) text() string {
 	exact := strconv.FormatFloat(r.value, 'f', -1, 64)

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"kaas/internal/testkit/harness"
+	"kaas/internal/testkit/testutil"
 )
 
 func commandLineSettings(c commandLine, _ *harness.Broker) {
@@ -142,4 +143,30 @@ func TestCommandLineAbortsAHangingTransaction(t *testing.T) {
 	mustContain(t, c.ok("", abort+" --execute -o json"), `"aborted": true`)
 	c.prints(committed, "before\nafter\n")
 	c.prints("transactions list --hanging --older-than 0s -o json", "[]\n")
+}
+
+func TestQuotaCommandsSayWhatIsInForce(t *testing.T) {
+	t.Parallel()
+	if targetIsKafka() {
+		t.Skip("Kafka has no manifests")
+	}
+	b := startBrokerWithoutDisk(t)
+	c := commandLine{t, []string{"--bootstrap", b.Address}}
+	createUser(t, b, "alice")
+	editManifest(t, b, "alice.yaml", "\nspec:\n", "\nspec:\n  quotas: {producerByteRate: 1000}\n")
+	c.shows("quotas list", "user=alice producer_byte_rate 1000")
+	c.fails("", "quotas delete --user alice", "remove it from the manifest")
+	c.ok("", "quotas set --user alice producer_byte_rate=5 consumer_byte_rate=6")
+	c.shows("quotas list", "user=alice producer_byte_rate 5")
+	editManifest(t, b, "alice.yaml", "producerByteRate: 1000", "producerByteRate: 2000")
+	testutil.Await(t, "the hidden edit is logged", func() bool {
+		return strings.Contains(b.Log(), "an edit of spec.quotas has no effect")
+	})
+	c.prints("quotas delete --user alice consumer_byte_rate", "quotas of user=alice deleted\n")
+	c.prints("quotas delete --user alice", "quotas of user=alice reset to those of its manifest: producer_byte_rate=2000\n")
+	c.fails("", "quotas set --user alice producer_byte_rate=+Inf", "must be finite")
+
+	c.prints("quotas set --client-id <default> producer_byte_rate=7", `quotas of client-id="<default>" set`+"\n")
+	c.ok("", "quotas set --default-client-id producer_byte_rate=8")
+	c.shows("quotas list", `client-id="<default>" producer_byte_rate 7 client-id=<default> producer_byte_rate 8`)
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"kaas/auth"
 	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/meta/watch"
@@ -316,9 +317,19 @@ func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 	if err := r.options.CheckOverride(user); err != nil && status.Conditions[0].Status == "True" {
 		status.Conditions = ready("False", "InvalidQuotaOverride", err.Error())
 	}
+	reportHiddenQuotas(user, &status)
 	r.reportHosts(user, &status)
 	r.reportUnenforced(user, &status)
 	r.write(ctx, user, status)
+}
+
+// reportHiddenQuotas leaves the user Ready, because an admin request has asked for the override.
+func reportHiddenQuotas(user *meta.KafkaUser, status *meta.KafkaUserStatus) {
+	if auth.HidesSpecQuotas(user) {
+		condition := &status.Conditions[0]
+		condition.Message = strings.TrimPrefix(condition.Message+"; spec.quotas is not in force until the annotation "+
+			meta.QuotaOverrideAnnotation+" is removed", "; ")
+	}
 }
 
 // checkSpec returns why a user's spec is not accepted, or nil.

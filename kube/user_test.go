@@ -199,6 +199,19 @@ func TestUserConditions(t *testing.T) {
 	h.await("e", "InvalidQuotaOverride after an edit of the annotation only", is("InvalidQuotaOverride"))
 }
 
+func TestStatusSaysThatAnOverrideHidesTheQuotasOfTheSpec(t *testing.T) {
+	t.Parallel()
+	h := newUserHarness(t)
+	for _, rate := range []int{7, 5, 10} {
+		h.file("u.yaml", strings.Replace(userManifest("u", fmt.Sprintf("{quotas: {producerByteRate: %d}}", rate)),
+			"{name: u}", "{name: u, annotations: {"+meta.QuotaOverrideAnnotation+": producer_byte_rate=5}}", 1))
+		h.await("u", fmt.Sprint("judged with a rate of ", rate), func(u *meta.KafkaUser) bool {
+			ready := meta.FindCondition(u.Status.Conditions, meta.ConditionReady)
+			return ready != nil && ready.Status == "True" && strings.Contains(ready.Message, "spec.quotas is not in force") == (rate != 5)
+		})
+	}
+}
+
 func TestPasswordFromASecret(t *testing.T) {
 	t.Parallel()
 	h := newUserHarness(t)

@@ -33,6 +33,17 @@ func (e Entity) NamedUser() bool { return e.User.Value != "" && !e.ClientID.Pres
 
 const defaultSegment = "<default>"
 
+// Shown returns a name for people. It is in quotes if it could be taken for the default.
+func (n Name) Shown() string {
+	switch {
+	case n.Present && n.Value == "":
+		return defaultSegment
+	case n.Value == defaultSegment || strings.HasPrefix(n.Value, `"`):
+		return strconv.Quote(n.Value)
+	}
+	return n.Value
+}
+
 // String returns the entity as a path, such as users/alice/clients/<default> or ips/10.0.0.1.
 func (e Entity) String() string {
 	var segments []string
@@ -132,7 +143,9 @@ func (e Entity) Keys() []string {
 func CheckValue(key string, value float64) error {
 	whole := math.Abs(value-math.Round(value)) <= 1e-6
 	switch {
-	case !(value > 0) || math.IsInf(value, 0):
+	case math.IsInf(value, 1):
+		return fmt.Errorf("the quota %s must be finite; remove it to lift the limit", key)
+	case !(value > 0):
 		return fmt.Errorf("the quota %s must be greater than 0", key)
 	case key == ConnectionCreationRate && (value > math.MaxInt32 || !whole):
 		return fmt.Errorf("the quota %s must be an Int value", key)

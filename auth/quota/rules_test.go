@@ -162,6 +162,7 @@ func TestParseConfigRefuses(t *testing.T) {
 		{"ips/::1", ProducerByteRate, "1", "use connection_creation_rate"},
 		{"ips/::1", ConnectionCreationRate, "1.5", "Int"},
 		{"clients/a", ProducerByteRate, "NaN", "greater than 0"},
+		{"clients/a", RequestPercentage, "+Inf", "must be finite"},
 		{"clients/a", ProducerByteRate, "much", "not a number"},
 	} {
 		if _, _, err := ParseConfig(c.path, map[string]string{c.key: c.value}); !strings.Contains(fmt.Sprint(err), c.want) {

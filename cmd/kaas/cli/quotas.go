@@ -10,8 +10,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"kaas/auth"
+	"kaas/auth/quota"
 )
 
 // QuotaEntity has a name for some of the types user, client-id and ip. nil is the type's default.
@@ -25,7 +29,7 @@ type quotaDescription struct {
 func (e QuotaEntity) String() string {
 	var parts []string
 	for _, kind := range slices.Backward(slices.Sorted(maps.Keys(e))) {
-		parts = append(parts, kind+"="+*cmp.Or(e[kind], new("<default>")))
+		parts = append(parts, kind+"="+quota.Named(*cmp.Or(e[kind], new(""))).Shown())
 	}
 	return strings.Join(parts, ",")
 }
@@ -77,12 +81,15 @@ func (s *Session) SetQuotas(ctx context.Context, entity QuotaEntity, settings []
 	for _, setting := range settings {
 		key, text, _ := strings.Cut(setting, "=")
 		value, err := strconv.ParseFloat(text, 64)
-		if err != nil || key == "" || !(value > 0) || math.IsInf(value, 0) {
+		if math.IsInf(value, 1) {
+			return fmt.Errorf("a quota must be finite; got %q. To lift a limit, use kaas quotas delete", setting)
+		}
+		if err != nil || key == "" || !(value > 0) {
 			return fmt.Errorf("a quota is a key and a positive number without a unit, such as producer_byte_rate=1048576; got %q", setting)
 		}
 		changes = append(changes, kadm.AlterClientQuotaOp{Key: key, Value: value})
 	}
-	return s.alterQuotas(ctx, entity, changes, "set")
+	return s.alterQuotas(ctx, entity, changes, func() (string, error) { return "set", nil })
 }
 
 // DeleteQuotas removes some quotas of exactly this entity, or without keys all. One that is not set is an error.
@@ -103,10 +110,39 @@ func (s *Session) DeleteQuotas(ctx context.Context, entity QuotaEntity, keys []s
 		}
 		changes = append(changes, kadm.AlterClientQuotaOp{Key: key, Remove: true})
 	}
-	return s.alterQuotas(ctx, entity, changes, "deleted")
+	return s.alterQuotas(ctx, entity, changes, func() (string, error) {
+		return s.deletionResult(ctx, entity, keys, found[0].Values)
+	})
 }
 
-func (s *Session) alterQuotas(ctx context.Context, entity QuotaEntity, changes []kadm.AlterClientQuotaOp, result string) error {
+// quotaDeletionWait is how long a broker may take to show that quotas were deleted.
+const quotaDeletionWait = 5 * time.Second
+
+// deletionResult looks at what is in force after a deletion. When the last key of an override goes,
+// the quotas of the user's manifest apply again.
+func (s *Session) deletionResult(ctx context.Context, entity QuotaEntity, keys []string, before map[string]float64) (string, error) {
+	for deadline := time.Now().Add(quotaDeletionWait); ; {
+		found, err := s.quotasOf(ctx, entity, true)
+		switch {
+		case err != nil:
+			return "", fmt.Errorf("the deletion was accepted, but its result is not known: %w", err)
+		case len(found) == 0:
+			return "deleted", nil
+		}
+		now := found[0].Values
+		switch {
+		case !maps.Equal(now, before) && len(distinct(keys)) < len(before):
+			return "deleted", nil
+		case !maps.Equal(now, before):
+			return "reset to those of its manifest: " + auth.FormatQuotaOverride(now), nil
+		case time.Now().After(deadline) || !pause(ctx):
+			return "", fmt.Errorf("the deletion was accepted, but %v still has %s; see whether a manifest sets that",
+				entity, auth.FormatQuotaOverride(now))
+		}
+	}
+}
+
+func (s *Session) alterQuotas(ctx context.Context, entity QuotaEntity, changes []kadm.AlterClientQuotaOp, result func() (string, error)) error {
 	entry := kadm.AlterClientQuotaEntry{Ops: changes}
 	for kind, name := range entity {
 		entry.Entity = append(entry.Entity, kadm.ClientQuotaEntityComponent{Type: kind, Name: name})
@@ -116,7 +152,10 @@ func (s *Session) alterQuotas(ctx context.Context, entity QuotaEntity, changes [
 		if err != nil || len(altered) != 1 {
 			return "", failure("quotas of", name, cmp.Or(err, answered(false)), "")
 		}
-		return result, failure("quotas of", name, altered[0].Err, altered[0].ErrMessage)
+		if err := failure("quotas of", name, altered[0].Err, altered[0].ErrMessage); err != nil {
+			return "", err
+		}
+		return result()
 	})
 }
 
