@@ -30,6 +30,11 @@ type Field struct {
 	Decoded *serde.Decoded
 	// Problem says why bytes that look encoded are not decoded.
 	Problem error
+	// A Marker sets the rest. Misfit is nil unless the bytes are known not to fit the topic's subject.
+	// Unchecked says why that is not known.
+	Misfit    *serde.Misfit
+	Unchecked error
+	fits      bool
 }
 
 // Text is what people read and search.
@@ -51,6 +56,7 @@ type Decoder struct {
 }
 
 // Decode sets Decoded or Problem of the fields that are encoded. If the registry is unavailable, that is also the error.
+// It comes after Mark, because only a valid record is known to begin with a GUID.
 func (d Decoder) Decode(ctx context.Context, r *Record) (unavailable error) {
 	if read := internalFormat(r.Topic); read != nil {
 		if r.Value.Problem = cmp.Or(d.checkSize(r.Key.Raw), d.checkSize(r.Value.Raw)); r.Value.Problem == nil {
@@ -63,7 +69,7 @@ func (d Decoder) Decode(ctx context.Context, r *Record) (unavailable error) {
 	}
 	roles := [...]framing.Role{framing.Key, framing.Value}
 	for i, f := range [...]*Field{&r.Key, &r.Value} {
-		part := serde.Part{Topic: r.Topic, Role: roles[i], Data: f.Raw, Headers: r.Headers, Viewer: d.Viewer}
+		part := serde.Part{Topic: r.Topic, Role: roles[i], Data: f.Raw, Headers: r.Headers, Viewer: d.Viewer, Fits: f.fits}
 		if !part.NamesSchema() {
 			continue
 		}

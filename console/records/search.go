@@ -1,6 +1,6 @@
 // Package records is what the console and the command line share for reading records. It decodes
-// them (record.go), searches them (search.go) and merges partitions by time (merge.go). It also has
-// two helpers for their Kafka clients: RetryCoordinator and FlushAcks.
+// them (record.go), checks them against their subjects (marks.go), searches them (search.go) and merges
+// partitions by time (merge.go). It also has two helpers for their Kafka clients: RetryCoordinator and FlushAcks.
 package records
 
 import (
@@ -24,6 +24,8 @@ type Query struct {
 	Header string
 	// Filter is a CEL expression.
 	Filter string
+	// Invalid finds the records that a Marker has marked.
+	Invalid bool `json:",omitempty"`
 }
 
 // IsEmpty reports whether the query finds every record.
@@ -75,6 +77,9 @@ func CompileQuery(q Query, maxBytes int) (*Matcher, error) {
 // Match takes a decoded record. An error says why a condition has no answer for it, as for a missing
 // field or when ctx has ended; the record is then not found.
 func (m *Matcher) Match(ctx context.Context, r *Record) (bool, error) {
+	if m.query.Invalid && r.Invalid() == nil {
+		return false, nil
+	}
 	if m.query.Key != "" && !m.key.equals(r.Key.Text(), r.Key.Decoded != nil) {
 		return false, nil
 	}

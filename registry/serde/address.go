@@ -24,6 +24,8 @@ type address struct {
 	// subject also goes with an id. Each context of a registry counts its own ids, and the registry
 	// picks the context by the subject.
 	subject string
+	// asChecker asks for the schema's checker instead of its codec. Only a topic with a subject needs one.
+	asChecker bool
 }
 
 func addressOf(schema framing.SchemaID, subject string) address {

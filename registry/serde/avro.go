@@ -6,6 +6,8 @@ import (
 
 	"kaas/internal/jsontree"
 	"kaas/internal/limits"
+	"kaas/registry/format"
+	"kaas/registry/format/avrocheck"
 	"kaas/registry/format/avroschema"
 )
 
@@ -88,14 +90,26 @@ func (t *avroType) hasLabel(label string) bool {
 		avroschema.Qualify(label, "") == t.named.name
 }
 
-func compileAvro(b *bundle) (codec, error) {
+func parseAvro(b *bundle) (*avroschema.Type, error) {
 	var parser avroschema.Parser
 	for _, r := range b.references {
 		if _, err := parser.Parse(r.Text); err != nil {
 			return nil, fmt.Errorf("%.200s: %w", r.Name, err)
 		}
 	}
-	parsed, err := parser.Parse(b.root.Schema)
+	return parser.Parse(b.root.Schema)
+}
+
+func compileAvroChecker(b *bundle) (format.Checker, error) {
+	parsed, err := parseAvro(b)
+	if err != nil {
+		return nil, err
+	}
+	return avrocheck.Compile(parsed), nil
+}
+
+func compileAvro(b *bundle) (codec, error) {
+	parsed, err := parseAvro(b)
 	if err != nil {
 		return nil, err
 	}

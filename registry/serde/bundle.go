@@ -8,6 +8,7 @@ import (
 
 	"kaas/internal/limits"
 	"kaas/registry/format"
+	"kaas/registry/format/jsoncheck"
 )
 
 var errTooLarge = fmt.Errorf("with its references it has more than %d bytes or %d parts", limits.RegistrySchemaBytes, limits.RegistryReferences)
@@ -74,6 +75,22 @@ func (b *bundle) compile() (c codec, err error) {
 		c = jsonCodec{b}
 	default:
 		c, err = compileAvro(b)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the schema cannot be used: %.500v", err)
+	}
+	return c, nil
+}
+
+func (b *bundle) compileChecker() (c format.Checker, err error) {
+	defer recoverTo(&err)
+	switch b.root.Type {
+	case sr.TypeProtobuf:
+		c, err = compileProtobufChecker(b)
+	case sr.TypeJSON:
+		c, err = jsoncheck.Compile(b.root.Schema, b.references)
+	default:
+		c, err = compileAvroChecker(b)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the schema cannot be used: %.500v", err)

@@ -35,7 +35,7 @@ func New(client *sr.Client) *Registry {
 		return nil
 	}
 	return &Registry{
-		client: client, slots: make(chan struct{}, registryDownloads),
+		client: client, slots: make(chan struct{}, registryDownloads), asking: make(chan struct{}, registryDownloads),
 		byID: map[address]*download{}, failed: map[address]*download{},
 	}
 }

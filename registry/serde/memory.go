@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// keptSchemas stay beyond the cache's room, up to keptSchemas times that room. Otherwise a large
-	// schema of keys and one of values would evict each other at each record.
+	// keptSchemas stay beyond the cache's room, up to keptSchemas times that room. Otherwise the codecs
+	// and checkers of large schemas for keys and for values would evict each other at each record.
 	keptSchemas = 4
 	// compiledPerByte is the memory that compiling may take for a byte of a schema's text.
 	compiledPerByte = 128

@@ -5,9 +5,18 @@ import (
 
 	"kaas/registry/format"
 	"kaas/registry/format/protobuf/protofile"
+	"kaas/registry/format/protocheck"
 )
 
-func compileProtobuf(b *bundle) (codec, error) {
+func compileProtobufChecker(b *bundle) (format.Checker, error) {
+	c, err := compileProtobuf(b)
+	if err != nil {
+		return nil, err
+	}
+	return protocheck.Compile(c.file, c.declaredEntries), nil
+}
+
+func compileProtobuf(b *bundle) (*protobufCodec, error) {
 	in := format.Input{Text: b.root.Schema, References: b.references, New: true, AnyNames: true}
 	compiled, err := protofile.Compile(in)
 	if err != nil {

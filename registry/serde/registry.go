@@ -1,6 +1,7 @@
 // Package serde converts between JSON and records in Avro, Protobuf or JSON Schema, with the schemas of a
 // Confluent-compatible registry. Such a record begins with a zero byte and the schema's id in four bytes,
-// or has the id in a header. The package only reads from the registry.
+// or has the id in a header. It also checks records against the subjects of their topic, as the broker's
+// validation does. The package only reads from the registry.
 package serde
 
 import (
@@ -19,6 +20,7 @@ import (
 	"kaas/internal/contain"
 	"kaas/internal/jsontree"
 	"kaas/internal/limits"
+	"kaas/registry/format"
 )
 
 const (
@@ -26,6 +28,8 @@ const (
 	registryRetry = 10 * time.Second
 	// registryFailures is the number of unknown ids and unusable schemas that are remembered.
 	registryFailures = 4096
+	// registryAnswers is the number of answers of each kind that are remembered about subjects.
+	registryAnswers = 1024
 	// registryFailurePause is how long a failed download still counts as running. So unknown ids cause
 	// at most 200 requests per second.
 	registryFailurePause = 20 * time.Millisecond
@@ -77,8 +81,9 @@ type Decoded struct {
 // Registry caches schemas. It is safe for concurrent use.
 type Registry struct {
 	client *sr.Client
-	// slots has an element for each download.
-	slots chan struct{}
+	// slots has an element for each download, and asking for each question about a subject.
+	slots, asking chan struct{}
+	subjects      subjectAnswers
 	// compiling lets one schema compile at a time, which takes far more memory than its text.
 	compiling sync.Mutex
 	misses    misses
@@ -103,13 +108,22 @@ type Registry struct {
 
 // download may be read once done is closed.
 type download struct {
-	done  chan struct{}
-	id    int
-	codec codec
-	err   error
+	done chan struct{}
+	id   int
+	// The address says which of codec and checker is set.
+	codec   codec
+	checker format.Checker
+	err     error
 	// retryAt is set after an error, and sizeBytes after success. The registry's mutex guards them.
 	retryAt   time.Time
 	sizeBytes int
+}
+
+func (d *download) memoryBytes() int {
+	if d.checker != nil {
+		return int(d.checker.Bytes())
+	}
+	return d.codec.memoryBytes()
 }
 
 func decode(c codec, payload []byte) (_ Decoded, err error) {
@@ -246,7 +260,11 @@ func (r *Registry) complete(d *download, at address) {
 	if d.err == nil {
 		d.id = all.id
 		r.compiling.Lock()
-		d.codec, d.err = all.compile()
+		if at.asChecker {
+			d.checker, d.err = all.compileChecker()
+		} else {
+			d.codec, d.err = all.compile()
+		}
 		r.compiling.Unlock()
 	}
 	if d.err == nil {
@@ -264,7 +282,7 @@ func (r *Registry) complete(d *download, at address) {
 func (r *Registry) keep(d *download) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	sizeBytes := limits.RegistryEntryBytes + d.codec.memoryBytes()
+	sizeBytes := limits.RegistryEntryBytes + d.memoryBytes()
 	for at, other := range r.byID {
 		if r.hasRoomFor(sizeBytes) {
 			break
