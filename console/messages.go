@@ -91,6 +91,8 @@ type excerpt struct {
 	Decoded, Problem string `json:",omitempty"`
 	// Schema is set if a schema has decoded the bytes.
 	Schema *schemaUse `json:",omitempty"`
+	// Invalid says why the bytes do not fit the topic's subject, and Unchecked why that is not known.
+	Invalid, Unchecked string `json:",omitempty"`
 }
 
 func excerptOf(data []byte, maxBytes int) excerpt {
@@ -105,6 +107,7 @@ func messageOf(r *records.Record, raw bool) message {
 		Partition: r.Partition, Offset: r.Offset, LastOffset: r.Offset, TimestampMs: r.TimestampMs, MoreHeaders: max(len(r.Headers)-limits.ConsoleHeaders, 0),
 		Key: fieldExcerpt(&r.Key, raw, limits.ConsoleKeyBytes), Value: fieldExcerpt(&r.Value, raw, limits.ConsoleValueBytes),
 	}
+	m.Key, m.Value = m.Key.withVerdict(&r.Key), m.Value.withVerdict(&r.Value)
 	for _, h := range r.Headers[:len(r.Headers)-m.MoreHeaders] {
 		m.Headers = append(m.Headers, [2]excerpt{excerptOf(h.Key, limits.ConsoleKeyBytes), excerptOf(h.Value, limits.ConsoleKeyBytes)})
 	}
@@ -133,7 +136,7 @@ func fieldExcerpt(f *records.Field, raw bool, maxBytes int) excerpt {
 // sizeBytes is about the memory that a message holds.
 func (m *message) sizeBytes() int {
 	const entryBytes = 256
-	size := entryBytes + len(m.Key.Data) + len(m.Value.Data)
+	size := entryBytes + len(m.Key.Data) + len(m.Value.Data) + len(m.Key.Invalid) + len(m.Value.Invalid)
 	for _, h := range m.Headers {
 		size += entryBytes + len(h[0].Data) + len(h[1].Data)
 	}

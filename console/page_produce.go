@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,6 +61,9 @@ func (c *Console) produce(p *page) error {
 	if err != nil {
 		return p.refuse(http.StatusBadRequest, "Nothing was produced: %v.", err)
 	}
+	if refused, err := c.refusesPlain(p, name, record); refused || err != nil {
+		return err
+	}
 	var r reply
 	c.askLeaders(topic, []int32{record.Partition}, func([]int32) question {
 		return question{Kind: "produce", Name: name, Caller: p.Caller, Production: record}
@@ -68,7 +72,8 @@ func (c *Console) produce(p *page) error {
 	if r.Outcome != nil && r.Outcome.Code == 0 {
 		change["offset"] = r.Outcome.Offset
 	}
-	if r.Outcome != nil && r.Outcome.Code == kerr.InvalidRecord.Code && record.Key == nil {
+	lacksKey := record.Key == nil && strings.Contains(c.topicSettings(name)["cleanup.policy"], "compact")
+	if r.Outcome != nil && r.Outcome.Code == kerr.InvalidRecord.Code && lacksKey {
 		r.Outcome.Message = "The topic is compacted, so a message needs a key."
 	}
 	if c.conclude(p, "Produce", change, r) {
@@ -128,7 +133,11 @@ func (c *Console) runProduction(ctx context.Context, q question) (*outcome, erro
 	}
 	for _, t := range response.(*kmsg.ProduceResponse).Topics {
 		for _, result := range t.Partitions {
-			return &outcome{Code: result.ErrorCode, Message: textOf(result.ErrorMessage), Offset: result.BaseOffset}, nil
+			message := result.ErrorMessage
+			if len(result.ErrorRecords) > 0 { // the message of the batch may only count them
+				message = cmp.Or(result.ErrorRecords[0].ErrorMessage, message)
+			}
+			return &outcome{Code: result.ErrorCode, Message: textOf(message), Offset: result.BaseOffset}, nil
 		}
 	}
 	return nil, errors.New("the response names no partition")

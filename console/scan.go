@@ -48,6 +48,9 @@ type scan struct {
 	// decoding ends before ctx, so that a registry that hangs leaves time to show the records raw.
 	decoding context.Context
 	matcher  *records.Matcher // nil without a search
+	// settings are the topic's, until the first record has made a marker of them. That may be nil.
+	settings map[string]string
+	marker   *records.Marker
 
 	deadline, rested    time.Time
 	overslept           time.Duration // timers are coarser than the slices
@@ -89,6 +92,9 @@ func (c *Console) readMessages(ctx context.Context, caller Caller, topic string,
 	}
 	defer s.held.Release()
 	contain.Point("console.scan", topic)
+	if s.decoder.Registry != nil {
+		s.settings = c.topicSettings(topic)
+	}
 	s.rested = time.Now()
 	s.deadline = s.rested.Add(duration)
 	var cancel context.CancelFunc
@@ -165,8 +171,9 @@ func (s *scan) rest() {
 	}
 }
 
-// check decodes a record and reports whether it belongs on the page. A search cannot go on without the registry.
+// check marks and decodes a record, and reports whether it belongs on the page. A search cannot go on without the registry.
 func (s *scan) check(r *records.Record) (found bool, _ error) {
+	s.mark(r)
 	if unavailable := s.decoder.Decode(s.decoding, r); unavailable != nil {
 		if s.page.RegistryProblem = unavailable.Error(); s.matcher != nil {
 			return false, errors.New("its records cannot be searched without the schema registry")

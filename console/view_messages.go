@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"strconv"
@@ -52,7 +53,7 @@ func (b *browser) messageView(m message) g.Node {
 			h.Span(h.Class("muted"), g.Text(formatTime(time.UnixMilli(m.TimestampMs)))),
 			h.Span(h.Class("muted position"), h.Title("partition:offset"), g.Textf("%d:%d", m.Partition, m.Offset)),
 			h.Span(h.Class("key"), g.If(m.Key.Size >= 0, m.Key.lineView(b.Format))),
-			h.Span(h.Class("line"), m.Value.lineView(b.Format)),
+			h.Span(h.Class("line"), m.markView(), m.Value.lineView(b.Format)),
 		),
 		h.Dl(
 			entry("Record", g.Textf("Offset %d of partition %d", m.Offset, m.Partition)),
@@ -62,8 +63,16 @@ func (b *browser) messageView(m message) g.Node {
 			}),
 			g.If(m.MoreHeaders != 0, entry("Header", h.Class("muted"), g.Textf("and %d more", m.MoreHeaders))),
 			entry("Value", h.Pre(h.Class("value"), g.Text(m.Value.As(b.Format))), m.Value.notesView()),
+			g.If(m.Key.Invalid != "", entry("Invalid", h.Class("bad"), g.Text(visible(m.Key.Invalid)))),
+			g.If(m.Value.Invalid != "", entry("Invalid", h.Class("bad"), g.Text(visible(m.Value.Invalid)))),
 		),
 	)
+}
+
+// markView is the badge of a record that does not fit the subjects of its topic.
+func (m message) markView() g.Node {
+	reason := cmp.Or(m.Value.Invalid, m.Key.Invalid)
+	return g.If(reason != "", h.Span(h.Class("badge bad"), h.Title(visible(reason)), g.Text("invalid")))
 }
 
 // lineView is the beginning of the bytes on one line.
@@ -76,7 +85,7 @@ func (e excerpt) lineView(format string) g.Node {
 	if e.showsHex(format) {
 		text = hex.EncodeToString(data[:min(len(data), consoleLineBytes/2)])
 	}
-	return g.Group{g.If(e.Problem != "", h.Span(h.Class("badge warn"), g.Text("not decoded"))), g.Text(text)}
+	return g.Group{g.If(e.Problem != "" && e.Invalid == "", h.Span(h.Class("badge warn"), g.Text("not decoded"))), g.Text(text)}
 }
 
 // notesView is empty if the text says it all.
@@ -88,6 +97,7 @@ func (e excerpt) notesView() g.Node {
 		note(e.Size < 0, "null"), note(e.Size == 0, "empty"), note(e.Cut(), "the first %d of %d bytes", len(e.Data), e.Size),
 		note(e.Decoded != "", "%s", e.Decoded), e.Schema.view(),
 		note(e.Problem != "", "not decoded: %s", visible(e.Problem)),
+		note(e.Unchecked != "", "not checked: %s", visible(e.Unchecked)),
 	}
 }
 

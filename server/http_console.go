@@ -74,7 +74,7 @@ func consoleUnavailable(w http.ResponseWriter, _ *http.Request) {
 
 // openRegistry comes before anything is touched, because a failure is a mistake in the configuration.
 func (s *Server) openRegistry(context.Context) (err error) {
-	if !s.config.HTTPConsoleMessagesEnable {
+	if !s.config.HTTPConsoleMessagesEnable && !s.config.HTTPConsoleChangesEnable {
 		return nil
 	}
 	var warnings []string

@@ -575,6 +575,8 @@ test("a group has lag in a partition that it has not committed", async () => {
   await screenshot(page, "group-uncommitted");
 });
 
+require("./marks.js")({ startBroker, open, everyLook, hostile });
+
 test("the policy refuses markup from a script", async () => {
   const page = await browser.newPage();
   await page.goto(`${origin}/console/brokers`);
