@@ -87,7 +87,7 @@ func TestCommandLineWithTheBuiltInRegistry(t *testing.T) {
 	c.fails("", "schemas show --id 1", "40403")
 }
 
-func TestConsumeAsksForARegistryOnlyWhenItNeedsOne(t *testing.T) {
+func TestConsumeAsksForARegistryOnce(t *testing.T) {
 	t.Parallel()
 	if targetIsKafka() {
 		t.Skip("the metric is kaas's own")
@@ -95,16 +95,13 @@ func TestConsumeAsksForARegistryOnlyWhenItNeedsOne(t *testing.T) {
 	b := harness.StartBroker(t, harness.Options{HTTP: true})
 	c := commandLine{t, []string{"--bootstrap", b.Address}}
 	const framed = "\x00\x00\x00\x00\x01\x0e\n"
-	for topic, want := range map[string]struct {
-		lines    string
-		requests float64
-	}{"plain": {"a\nb\n", 0}, "framed": {framed + framed, 1}} {
+	for topic, lines := range map[string]string{"plain": "a\nb\n", "framed": framed + framed} {
 		c.ok("", "topics create -p 1 "+topic)
-		c.ok(want.lines, "produce --input binary-lines "+topic)
+		c.ok(lines, "produce --input binary-lines "+topic)
 		const requests = `kaas_requests_total{api="DescribeConfigs"}`
 		before := b.Metric(requests)
 		stdout, stderr, err := c.try("", "consume --from-beginning --exit "+topic)
-		if asked := b.Metric(requests) - before; err != nil || stdout != want.lines || stderr != "" || asked != want.requests {
+		if asked := b.Metric(requests) - before; err != nil || stdout != lines || stderr != "" || asked != 1 {
 			t.Errorf("%s: %v after %v requests: %q, %q", topic, err, asked, stdout, stderr)
 		}
 	}

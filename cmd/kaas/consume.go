@@ -18,10 +18,12 @@ is an empty line. Control characters are escaped on a terminal, and unchanged el
 
 Records that the partitions already have are merged by time, except in a group. Internal
 topics are decoded, and so are Avro, Protobuf and JSON Schema with the broker's own registry
-or the one that schema.registry.url names.
+or the one that schema.registry.url names. In a topic with a subject, such as TOPIC-value,
+a record that does not fit is reported on stderr, or in the field invalid of -o json.
 
---grep, --contains, --key, --header and --filter print only the records that meet all of them.
-A filter is a CEL expression over key, value, headers, topic, partition, offset and timestamp.
+--grep, --contains, --key, --header, --filter and --invalid print only the records that meet
+all of them. A filter is a CEL expression over key, value, headers, topic, partition, offset
+and timestamp.
 
 With --group, reading starts at the group's offsets, and printed records are committed.
 --from-beginning, --offset and --from-time then apply to partitions without an offset, or
@@ -44,6 +46,7 @@ func consumeCommand() *cobra.Command {
   kaas consume orders --from-time 15m --read-committed -o json
   kaas consume orders payments --from-beginning --exit --grep 'order-4[0-9]+'
   kaas consume --topic-pattern 'orders.*' --from-time 1h --filter 'value.amount > 100'
+  kaas consume orders --from-beginning --exit --invalid -o json
   kaas consume orders --group billing --count 100
   kaas consume jobs --share-group workers
   kaas consume images --partition 0 --offset 7 --count 1 --raw > logo.png`,
@@ -111,6 +114,7 @@ func addSearchFlags(cmd *cobra.Command, c *cli.Consume) {
 	flags.VarP(onceCondition(&c.Search.Key), "key", "k", "find the records with exactly this `key`")
 	flags.VarP(onceCondition(&c.Search.Header), "header", "H", "find the records with this header, as `name` or name=value")
 	flags.VarP(onceCondition(&c.Search.Filter), "filter", "", "find the records for which this CEL `expression` is true")
+	flags.BoolVar(&c.Search.Invalid, "invalid", false, "find the records that do not fit the subjects of their topic")
 	flags.Int64Var(&c.MaxScanned, "max-scanned", 0, "exit after reading this `number` of records, found or not")
 	flags.BoolVar(&c.NoDecode, "no-decode", false, "print and search the stored bytes")
 	flags.BoolVar(&c.Unordered, "unordered", false, "print records as they arrive, instead of merging partitions by time")

@@ -45,7 +45,8 @@ prints, and takes their keys, values and headers.
 
 With --value-schema or --key-schema, that part is JSON, and is encoded as Avro, Protobuf or
 JSON Schema with a schema from the broker's own registry, or from the one that
-schema.registry.url names.`,
+schema.registry.url names. Without that flag, a key or value must already fit the topic's
+subject, if it has one such as TOPIC-value. --plain sends it unchecked.`,
 		Example: `  echo hello | kaas produce orders
   echo 'alice:42' | kaas produce orders --key-separator : --header source=shell
   kaas produce images --input raw --key logo < logo.png
@@ -75,6 +76,7 @@ schema.registry.url names.`,
 		flags.StringVar(&choice.Name, part+"-schema", "", "encode the "+part+" with this `schema`: a subject, SUBJECT:VERSION or an id")
 		flags.StringVar(&choice.MessageType, part+"-type", "", "the Protobuf `message` of the "+part+"; by default the schema's first")
 	}
+	flags.BoolVar(&p.Plain, "plain", false, "send keys and values without a schema even if the topic has a subject for them")
 	cmd.MarkFlagsMutuallyExclusive("key", "key-separator")
 	completeFlag(cmd, "input", oneOf("lines", "binary-lines", "json", "raw"))
 	completeFlag(cmd, "compression", oneOf("none", "gzip", "snappy", "lz4", "zstd"))

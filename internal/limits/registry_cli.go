@@ -9,6 +9,9 @@ const (
 	ClientRegistryResponseBytes = 128 << 20
 	// ClientRegistrySearchTimeout is how long a command waits for brokers to say where their registry is.
 	ClientRegistrySearchTimeout = 5 * time.Second
+	// ClientSubjectTimeout is how long produce and consume wait to learn whether a topic has a subject.
+	// Most topics have none, so a registry that hangs must not hold them up for long.
+	ClientSubjectTimeout = 3 * time.Second
 	// ClientSchemaFileBytes is the largest file that kaas schemas register reads. The registry has a
 	// limit of its own.
 	ClientSchemaFileBytes = 16 << 20

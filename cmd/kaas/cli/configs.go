@@ -59,6 +59,16 @@ func (s *Session) configsOf(ctx context.Context, r ConfigResource) ([]configEntr
 	return entriesOf(configs), err
 }
 
+// topicSettings is empty for a user who may not describe them, for whom the defaults must do.
+func (s *Session) topicSettings(ctx context.Context, topic string) map[string]string {
+	configs, _ := s.Configs(ctx, ConfigResource{TopicConfigs, topic})
+	settings := map[string]string{}
+	for _, c := range configs {
+		settings[c.Name] = *cmp.Or(c.Value, new(""))
+	}
+	return settings
+}
+
 func entriesOf(configs []Config) []configEntry {
 	entries := []configEntry{}
 	for _, c := range configs {

@@ -130,13 +130,18 @@ func (s *Session) Consume(ctx context.Context, options Consume) error {
 		share := &shareConsumer{consumer: c, quiet: map[topicPartition]quietSince{}}
 		start, run = share.start, share.run
 	}
-	if err := c.prepareScan(); err != nil {
+	ctx, cancel := context.WithCancel(ctx) // for the questions in the background
+	defer cancel()
+	if err := c.prepareScan(ctx); err != nil {
 		return err
 	}
 	if err := start(ctx); err != nil {
 		return err
 	}
 	defer c.client.CloseAllowingRebalance()
+	if err := c.prepareMarks(ctx); err != nil {
+		return err
+	}
 	c.downloads.pending = map[topicPartition]pendingDownload{}
 	c.lastRecord = time.Now()
 	err := run(ctx)

@@ -18,11 +18,7 @@ func (c *consumer) writeRecord(m *message) error {
 		_, err := c.json.Write(appendRecord(c.out.AvailableBuffer(), m))
 		return err
 	}
-	const explainedRecords = 10
-	if problem := m.Problem(); problem != nil && !c.Raw && c.scan.explained < explainedRecords {
-		c.scan.explained++
-		c.session.notice("%s is shown raw: %v", m.place(), problem)
-	}
+	c.explainRecord(m)
 	line := c.out.AvailableBuffer()
 	for i, field := range c.Print {
 		if i > 0 {
@@ -39,6 +35,24 @@ func (c *consumer) writeRecord(m *message) error {
 	}
 	_, err := c.out.Write(line)
 	return err
+}
+
+// explainedRecords is the number of notices of each kind about single records.
+const explainedRecords = 10
+
+// explainRecord says on stderr what a line of plain output has no place for.
+func (c *consumer) explainRecord(m *message) {
+	s := &c.scan
+	if invalid := m.Invalid(); invalid != nil {
+		s.invalid++
+		if s.invalid <= explainedRecords {
+			c.shown.clear()
+			c.session.notice("%s is invalid: %v", m.place(), invalid)
+		}
+	} else if problem := m.Problem(); problem != nil && !c.Raw && s.explained < explainedRecords {
+		s.explained++
+		c.session.notice("%s is shown raw: %v", m.place(), problem)
+	}
 }
 
 func (c *consumer) fieldOf(m *message, name string) []byte {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -37,13 +38,17 @@ func (m *message) place() string { return place(m.Topic, m.Partition, m.Offset) 
 type scanner struct {
 	decoder records.Decoder
 	current message
-	// askedBrokers is set once the brokers have been asked for a registry of their own.
-	askedBrokers bool
+	// search is nil if nothing is decoded or marked.
+	search *registrySearch
+	// neededRegistry is set at the first record that seems to have a schema.
+	neededRegistry bool
+	marks          marks
 
-	records               int64
-	undecoded, unanswered tally
-	// explained counts the notices about single records.
-	explained int64
+	records                          int64
+	undecoded, unanswered, unchecked tally
+	// explained counts the notices about records that are shown raw, and invalid the marked records
+	// in plain output.
+	explained, invalid int64
 }
 
 // tally counts the records with one kind of problem.
@@ -58,26 +63,33 @@ func (t *tally) add(m *message, problem error) {
 	}
 }
 
-func (c *consumer) prepareScan() (err error) {
+func (c *consumer) prepareScan(ctx context.Context) error {
 	c.shown, c.scan.decoder.MaxBytes = c.session.newProgress(c.session.Out), limits.ClientDecodeBytes
 	if c.matcher != nil {
 		c.shown = c.session.newProgress(nil) // a search may print nothing for long
 	}
-	if !c.NoDecode {
-		c.scan.decoder.Registry, err = c.session.configuredRegistry()
-	}
-	return err
-}
-
-// findRegistry asks the brokers at the first record that seems to have a schema. So other records
-// cost no request.
-func (c *consumer) findRegistry(ctx context.Context, m *message) (err error) {
-	s := &c.scan
-	if s.askedBrokers || s.decoder.Registry != nil || s.decoder.Undecoded(&m.Record) == nil {
+	if !c.wantsMarks() {
 		return nil
 	}
-	s.askedBrokers = true
-	s.decoder.Registry, err = c.session.anyRegistry(ctx)
+	c.scan.search = c.session.searchRegistry(ctx)
+	if !c.session.namesRegistry() {
+		return nil
+	}
+	c.scan.decoder.Registry = c.scan.search.registry
+	return c.scan.search.err
+}
+
+// findRegistry waits for the brokers' registry at the first record that has or seems to have a schema.
+func (c *consumer) findRegistry(ctx context.Context, m *message) (err error) {
+	s := &c.scan
+	if s.neededRegistry || s.decoder.Registry != nil || !m.HasValidPart() && s.decoder.Undecoded(&m.Record) == nil {
+		return nil
+	}
+	s.neededRegistry = true
+	if s.search.wait(ctx) == nil && s.search.registry == nil && time.Since(s.search.began) > marksRefresh {
+		s.search = c.session.searchRegistry(ctx) // the brokers may have got one since
+	}
+	s.decoder.Registry, err = c.session.neededRegistry(ctx, s.search)
 	return cmp.Or(ctx.Err(), err)
 }
 
@@ -87,22 +99,35 @@ func (c *consumer) examine(ctx context.Context, r *kgo.Record) (*message, error)
 		return nil, nil
 	}
 	s, m := &c.scan, &c.scan.current
-	if m.read(r); !c.NoDecode {
+	m.read(r)
+	if err := c.mark(ctx, m); err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	if c.Search.Invalid && m.Invalid() == nil {
+		s.records++
+		return nil, nil
+	}
+	// Only these conditions can miss a record that is not decoded.
+	searchesText := c.matcher != nil && c.Search != records.Query{Invalid: true, IgnoreCase: c.Search.IgnoreCase}
+	if !c.NoDecode {
 		if err := c.findRegistry(ctx, m); err != nil {
 			return nil, err
 		}
 		// A search without the schemas would miss records, and a group would pass them for good.
-		if err := s.decoder.Decode(ctx, &m.Record); err != nil && (c.matcher != nil || ctx.Err() != nil) {
+		if err := s.decoder.Decode(ctx, &m.Record); err != nil && (searchesText || ctx.Err() != nil) {
 			return nil, cmp.Or(ctx.Err(), fmt.Errorf("%s: %w; --no-decode searches the raw bytes", m.place(), err))
 		}
 	}
 	s.records++
 	problem := m.Problem()
-	if c.matcher != nil && !c.NoDecode {
+	if searchesText && !c.NoDecode {
 		problem = s.decoder.Undecoded(&m.Record)
 	}
-	if problem != nil {
+	switch unchecked := m.Unchecked(); {
+	case problem != nil && (searchesText || m.Invalid() == nil):
 		s.undecoded.add(m, problem)
+	case unchecked != nil:
+		s.unchecked.add(m, unchecked)
 	}
 	if c.matcher == nil {
 		return m, nil
@@ -145,6 +170,12 @@ func (c *consumer) summarizeScan() {
 	s, notice := &c.scan, c.session.notice
 	if s.undecoded.count > 0 && c.matcher != nil || s.undecoded.count > s.explained && !c.session.JSON && !c.Raw {
 		notice("%d records could not be decoded; the first is in %s", s.undecoded.count, s.undecoded.first)
+	}
+	if s.invalid > explainedRecords {
+		notice("%d of the printed records are invalid; --invalid -o json prints each with its reason", s.invalid)
+	}
+	if s.unchecked.count > 0 {
+		notice("%d records could not be checked against their subject; the first is in %s", s.unchecked.count, s.unchecked.first)
 	}
 	if s.unanswered.count > 0 {
 		notice("the filter failed on %d of %d records, which are left out; the first is in %s", s.unanswered.count, s.records, s.unanswered.first)

@@ -57,6 +57,8 @@ type Produce struct {
 	MaxMessageBytes int32
 	// KeySchema and ValueSchema encode JSON from the input.
 	KeySchema, ValueSchema SchemaChoice
+	// Plain sends a part without a schema as it is, even if it does not fit the topic's subject.
+	Plain bool
 }
 
 // Check reports options that cannot work.
@@ -88,6 +90,9 @@ type producer struct {
 	client                 *kgo.Client
 	maxBytes               int32
 	encodeKey, encodeValue encoder
+	guard                  *guard
+	rejection              rejection
+	search                 func() *registrySearch
 	registry               func() (*serde.Registry, error)
 	notice                 func(format string, args ...any)
 	refused                chan error // the first failure of a record
@@ -115,7 +120,7 @@ func (s *Session) Produce(ctx context.Context, options Produce) error {
 	err := s.awaitProducer(ctx, p)
 	if err != nil {
 		acknowledged := counted(p.acknowledged.Load(), "record was", "records were")
-		return explainedError{fmt.Errorf("%w; %s acknowledged", s.explain(err), acknowledged)}
+		return explainedError{fmt.Errorf("%w; %s acknowledged", s.explain(p.rejection.explain(p.Topic, err)), acknowledged)}
 	}
 	if s.JSON {
 		return s.print(map[string]any{"topic": p.Topic, "records": p.acknowledged.Load()})
@@ -139,15 +144,14 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 	if err != nil {
 		return err
 	}
+	settings := s.topicSettings(ctx, p.Topic)
 	if p.maxBytes = p.MaxMessageBytes; p.maxBytes == 0 {
 		p.maxBytes = 1048588 // Kafka's default, for users who may not describe configs
-		configs, _ := s.configsOf(ctx, ConfigResource{TopicConfigs, p.Topic})
-		for _, c := range configs {
-			if n, err := strconv.ParseInt(*cmp.Or(c.Value, new("")), 10, 32); err == nil && c.Name == "max.message.bytes" {
-				p.maxBytes = int32(n)
-			}
+		if n, err := strconv.ParseInt(settings["max.message.bytes"], 10, 32); err == nil {
+			p.maxBytes = int32(n)
 		}
 	}
+	p.guard = newGuard(ctx, p, settings)
 	fromFile, err := s.applyProducerKeys(p)
 	if err != nil {
 		return err
@@ -156,7 +160,7 @@ func (s *Session) prepareProducer(ctx context.Context, p *producer) error {
 	compression, _ := compressionCodec(p.Compression)
 	options := []kgo.Opt{kgo.DefaultProduceTopic(p.Topic), kgo.ProducerBatchCompression(compression), kgo.ProducerBatchMaxBytes(p.maxBytes),
 		kgo.MaxBufferedBytes(int(p.maxBytes) + clientBufferBytes), kgo.MaxBufferedRecords(clientBufferRecords),
-		kgo.ProducerLinger(linger), kgo.StopProducerOnDataLossDetected()}
+		kgo.ProducerLinger(linger), kgo.StopProducerOnDataLossDetected(), p.rejection.tap(s.client)}
 	if p.Partition != nil {
 		if err := checkPartitions(p.Topic, []int32{*p.Partition}, len(detail.Partitions)); err != nil {
 			return err
@@ -272,6 +276,9 @@ func (p *producer) read(ctx context.Context, input io.Reader, to *pipeline) erro
 		if len(r.Key)+len(r.Value) > int(p.maxBytes) {
 			return p.tooLarge(number)
 		}
+		if err := p.guard.admit(ctx, r, p.notice); err != nil {
+			return lineError(number, err)
+		}
 		to.add(r, number)
 	}
 }
@@ -284,7 +291,8 @@ func (p *producer) tooLarge(number int) error {
 	return failure("line", strconv.Itoa(number), kerr.MessageTooLarge, fmt.Sprintf("the record is larger than %d bytes", p.maxBytes))
 }
 
-func (p *producer) refuse(number int, err error) {
+func (p *producer) refuse(r *kgo.Record, number int, err error) {
+	p.rejection.countFailure(r.Partition, number)
 	select {
 	case p.refused <- failure("line", fmt.Sprintf("%d to topic %s", number, p.Topic), err, ""):
 	default:

@@ -180,7 +180,7 @@ func (l *pipeline) newChunk() *chunk {
 		if err == nil {
 			l.producer.acknowledged.Add(1)
 		} else {
-			l.producer.refuse(c.lineOf(r), err)
+			l.producer.refuse(r, c.lineOf(r), err)
 		}
 		r.Key, r.Value, r.Headers = nil, nil, nil // these may have their own memory
 		c.settled++

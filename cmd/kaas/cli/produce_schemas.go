@@ -34,10 +34,14 @@ type encoder struct {
 }
 
 func (s *Session) prepareEncoders(ctx context.Context, p *producer) error {
+	// These may be called for a line of the input, after ctx has ended.
+	p.search = sync.OnceValue(func() *registrySearch { return s.searchRegistry(context.WithoutCancel(ctx)) })
 	p.registry = sync.OnceValues(func() (*serde.Registry, error) {
-		// This may be called for a line of the input, after ctx has ended.
-		return s.anyRegistry(context.WithoutCancel(ctx))
+		return s.neededRegistry(context.WithoutCancel(ctx), p.search())
 	})
+	if !p.Plain {
+		p.search() // it runs while the topic is looked up
+	}
 	p.notice = s.notice
 	p.encodeKey = encoder{role: framing.Key, choice: p.KeySchema}
 	p.encodeValue = encoder{role: framing.Value, choice: p.ValueSchema}

@@ -38,6 +38,8 @@ type jsonRecord struct {
 	KeySchema    *jsonSchema     `json:"keySchema,omitempty"`
 	ValueSchema  *jsonSchema     `json:"valueSchema,omitempty"`
 	DecodeError  string          `json:"decodeError,omitempty"`
+	// Invalid says why the record does not fit the subjects of its topic.
+	Invalid string `json:"invalid,omitempty"`
 }
 
 type jsonSchema struct {
@@ -84,6 +86,9 @@ func appendRecord(line []byte, m *message) []byte {
 	line = appendSchema(line, `,"valueSchema":`, m.Value.Decoded)
 	if problem := m.Problem(); problem != nil {
 		line = appendText(append(line, `,"decodeError":`...), problem.Error())
+	}
+	if invalid := m.Invalid(); invalid != nil {
+		line = appendText(append(line, `,"invalid":`...), invalid.Error())
 	}
 	if bytes.Contains(line, []byte("\xe2\x80")) { // JavaScript ends a line at these
 		line = bytes.ReplaceAll(line, []byte("\u2028"), []byte(`\u2028`))

@@ -44,6 +44,9 @@ func encodeRecord(m *message) jsonRecord {
 	if problem := m.Problem(); problem != nil {
 		j.DecodeError = problem.Error()
 	}
+	if invalid := m.Invalid(); invalid != nil {
+		j.Invalid = invalid.Error()
+	}
 	for _, h := range m.Headers {
 		text, binary := toJSON(h.Value)
 		j.Headers = append(j.Headers, jsonHeader{string(h.Key), text, binary})
@@ -61,6 +64,7 @@ func TestRecordsAreWrittenAsByEncodingJSON(t *testing.T) {
 			func() {},
 			func() { m.read(&kgo.Record{Headers: headers}) },
 			func() { m.Key.Problem = errors.New("bad " + string(data)) },
+			func() { m.Value.Misfit = &serde.Misfit{Subject: string(data), Reason: errors.New("bad")} },
 			func() { m.Key.Decoded = &serde.Decoded{JSON: []byte(`{"a":"<"}`)} },
 			func() { m.Value.Decoded = &serde.Decoded{JSON: []byte("[\"\u2028\"]"), SchemaID: 7, Format: "avro"} },
 		} {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -51,21 +52,54 @@ func (s *Session) namesRegistry() bool {
 	return given
 }
 
-// anyRegistry asks the brokers if no registry is configured. It returns nil if they name none.
-func (s *Session) anyRegistry(ctx context.Context) (*serde.Registry, error) {
-	registry, err := s.configuredRegistry()
-	if err != nil || s.namesRegistry() {
-		return registry, err
+// registrySearch may be read once wait has returned nil.
+type registrySearch struct {
+	began time.Time
+	done  chan struct{}
+	// registry is nil if none is configured and the brokers name none. whyNone may then have their answer.
+	registry *serde.Registry
+	whyNone  error
+	// err is a mistake in the settings.
+	err error
+}
+
+// searchRegistry asks the brokers in the background if no registry is configured.
+func (s *Session) searchRegistry(ctx context.Context) *registrySearch {
+	search := &registrySearch{began: time.Now(), done: make(chan struct{})}
+	search.registry, search.err = s.configuredRegistry()
+	if search.err != nil || s.namesRegistry() {
+		close(search.done)
+		return search
 	}
-	found, err := s.findBuiltIn(ctx)
-	if errors.Is(err, errMayNotAsk) {
-		s.notice("no schema registry is known: %v; set schema.registry.url", err)
+	go func() {
+		defer close(search.done)
+		found, err := s.findBuiltIn(ctx)
+		if search.whyNone = err; err == nil { // most brokers have no registry
+			client, err := s.builtInClient(s.registryConnection(), found)
+			search.registry, search.err = serde.New(client), err
+		}
+	}()
+	return search
+}
+
+func (r *registrySearch) wait(ctx context.Context) error {
+	select {
+	case <-r.done:
+		return r.err
+	case <-ctx.Done():
+		return fmt.Errorf("the brokers have not said whether they have a schema registry: %w", ctx.Err())
 	}
-	if err != nil { // most brokers have no registry
-		return nil, nil
+}
+
+// neededRegistry is for a record that seems to have a schema. It returns nil if there is no registry.
+func (s *Session) neededRegistry(ctx context.Context, search *registrySearch) (*serde.Registry, error) {
+	if err := search.wait(ctx); err != nil {
+		return nil, err
 	}
-	client, err := s.builtInClient(s.registryConnection(), found)
-	return serde.New(client), err
+	if errors.Is(search.whyNone, errMayNotAsk) {
+		s.notice("no schema registry is known: %v; set schema.registry.url", search.whyNone)
+	}
+	return search.registry, nil
 }
 
 // builtInAddresses are where the brokers serve their registry.

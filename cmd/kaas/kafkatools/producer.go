@@ -29,6 +29,7 @@ func runProducer(ctx context.Context, c *call) error {
 		Input:            "lines",
 		Compression:      cmp.Or(c.value("compression-codec"), "none"),
 		CompressionGiven: c.has("compression-codec"),
+		Plain:            true, // Kafka's tool knows no subjects
 	}
 	if reader.isTrue("parse.key") {
 		p.KeySeparator = reader["key.separator"]
