@@ -25,13 +25,15 @@ func (b *Broker) servedLog(topic meta.UUID, partition int32) *logstore.Partition
 // ConsumerLag returns the groups that this broker coordinates, sorted by id, with their lag in each
 // partition that counts by package lagrule. It waits a bounded time for shards, disks and other
 // brokers, so it must not be called on an event loop. It takes no partition's lock.
-func (b *Broker) ConsumerLag() []lag.Group {
+func (b *Broker) ConsumerLag() []lag.Group { return b.lagOfGroups(limits.LagUncommittedPartitions) }
+
+// lagOfGroups includes up to room partitions without a committed offset.
+func (b *Broker) lagOfGroups(room int) []lag.Group {
 	image := b.Images.Load()
 	progress := b.coordinators.CommittedOffsets()
 	// The order makes each snapshot cut the same groups.
 	slices.SortFunc(progress, func(a, b group.Progress) int { return strings.Compare(a.ID, b.ID) })
 	var groups []lag.Group
-	room := limits.LagUncommittedPartitions
 	for _, g := range progress {
 		partitions := make([]lag.Partition, 0, len(g.Offsets))
 		for _, o := range g.Offsets {
@@ -49,10 +51,12 @@ func (b *Broker) ConsumerLag() []lag.Group {
 	return groups
 }
 
+// collectLag leaves out the partitions without a committed offset. A consumer that starts at the end of
+// an idle one never commits there, and an alert would take all its records for lag.
 func (b *Broker) collectLag(add obs.Add) {
 	if maxSeries := int(b.Config.MetricsLagMaxSeries); maxSeries > 0 {
 		b.reportingLag.Lock()
 		defer b.reportingLag.Unlock()
-		lag.Report(b.ConsumerLag(), maxSeries, add)
+		lag.Report(b.lagOfGroups(0), maxSeries, add)
 	}
 }

@@ -237,13 +237,26 @@ func TestLagOfPartitionsWithoutACommit(t *testing.T) {
 	_, err = admin.DeleteRecords(t.Context(), kadm.Offsets{"orders": {1: {Topic: "orders", Partition: 1, At: 2}}})
 	testutil.Must(t, err)
 	c.commit("orders", 4)
-	c.awaitSample(`kaas_group_lag_offsets{group="readers",topic="orders"}`, 4, 4)
-	c.awaitSample(`kaas_group_partition_lag_seconds{group="readers",topic="orders",partition="1"}`, 3600, 3900)
+	awaitLag := func(group string, want int64) {
+		testutil.Await(t, "the console's lag of "+group, func() bool {
+			var sum int64
+			for _, g := range c.broker.ConsumerLag() {
+				for _, p := range g.Partitions {
+					if g.ID == group {
+						sum += p.Offsets
+					}
+				}
+			}
+			return sum == want
+		})
+	}
+	awaitLag("readers", 4)
+	c.awaitSample(`kaas_group_lag_offsets{group="readers",topic="orders"}`, 1, 1) // alerts count only from commits
 	for group, protocol := range map[string]kgo.Opt{"classic": kgo.ClientID("classic"), "consumer": kgo.ServerSideBalancer()} {
 		member := c.newClient(protocol, kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
-		c.awaitSample(`kaas_group_lag_offsets{group="`+group+`",topic="orders"}`, 8, 8)
+		awaitLag(group, 8)
 		member.Close()
-		c.awaitNoSeries(`group="` + group + `"`)
+		awaitLag(group, 0)
 	}
 }
 

@@ -24,9 +24,6 @@ func Report(groups []Group, maxSeries int, add obs.Add) {
 	var sums []series
 	for _, g := range groups {
 		sums = sums[:0]
-		if g.Cut {
-			unknown++
-		}
 		for _, p := range g.Partitions {
 			if p.Offsets == Unknown {
 				unknown++

@@ -21,6 +21,6 @@ const (
 )
 
 // LagUncommittedPartitions is the number of partitions without a committed offset whose lag a broker
-// computes for all of its groups together. They take about 13 MB during a scrape. A group whose
-// partitions do not fit has no total in the console, and counts in kaas_group_lag_unknown_partitions.
+// computes for the console, for all of its groups together. They take about 13 MB meanwhile. A group
+// whose partitions do not fit has no total.
 const LagUncommittedPartitions = 100_000
