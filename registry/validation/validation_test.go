@@ -355,7 +355,7 @@ func TestVerdictDoesNotDependOnTheRecordBefore(t *testing.T) {
 			}
 			for _, r := range records {
 				if fails(before, r) != fails(r) {
-					t.Errorf("%s: %q changes the verdict on %q", setting, before, r)
+					t.Errorf("%s: %v changes the verdict on %v", setting, before, r)
 				}
 			}
 		}

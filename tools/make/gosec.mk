@@ -19,7 +19,7 @@ GOSEC_ALLOW += G404:registry/schemaids/
 # Content-MD5 is the checksum that all S3 servers and Azure verify.
 GOSEC_ALLOW += G401:archive/httpstore/checksum.go G501:archive/httpstore/checksum.go
 # Confluent's clients know a schema by its MD5. Ids rely on SHA-256.
-GOSEC_ALLOW += G401:registry/state/schema.go G501:registry/state/schema.go
+GOSEC_ALLOW += G401:registry/state/guid.go G501:registry/state/guid.go
 # The broker's group may use its files. Those with credentials have the mode 0600.
 GOSEC_ALLOW += G302:internal/vfs/ G302:cluster/sharedvolume/start.go
 # A deposed broker executes its own binary with its own arguments.
