@@ -6,6 +6,7 @@ const (
 	// checked. The check keeps 12 bytes for each, and a usual record of 20 MB has that many.
 	RecordCheckJSONValues = 1 << 21
 	// RecordCheckPatternMs is the longest match of a pattern that looks around or refers back. Such a
-	// pattern can take exponential time, and a usual one takes microseconds.
+	// pattern can take exponential time, and a usual one takes microseconds. The steps of a small
+	// record end a match sooner.
 	RecordCheckPatternMs = 100
 )

@@ -72,6 +72,8 @@ func TestMismatchNamesFieldAndKeyword(t *testing.T) {
 		{`"multipleOf":18446744073709551616`, `1e64`, `1e63`, `it must be a multiple of 18446744073709551616 (multipleOf)`},
 		{`"maxLength":9223372036854776000,"pattern":"^a"`, `"ab"`, `"secret"`, `it does not match "^a" (pattern)`},
 		{`"pattern":"^(?!secret)"`, `"a"`, `"secret"`, `it does not match "^(?!secret)" (pattern)`},
+		{`"pattern":"^\\p{Alpha}++[*+\\p{Digit}]{2}+\\P{Upper}$"`, `"aB+1c"`, `"aB+1C"`,
+			`it does not match "^[a-zA-Z]+[*+0-9]{2}[^A-Z]$" (pattern)`},
 		{`"type":"string","format":"email"`, `"a"`, `1`, `got number, want string (type)`},
 		{`"uniqueItems":true`, `[1,"1",[1],true,"true"]`, `[0,{"a":5,"b":1},{"b":1,"a":50e-1}]`, `items 1 and 2 are equal (uniqueItems)`},
 		{`"items":[true],"additionalItems":false`, `[1]`, `[1,2]`, `field [1]: it is not allowed (additionalItems)`},

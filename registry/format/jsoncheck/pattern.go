@@ -78,6 +78,9 @@ func (all *patterns) compile(text string) (library.Regexp, error) {
 	p := &pattern{text: text, sizeBytes: patternBytes + len(text)}
 	if !all.compileLinear(p) {
 		if err := all.compileBacktracking(p); err != nil {
+			if rewritten := fromJava(text); rewritten != text && fromJava(rewritten) == rewritten {
+				return all.compile(rewritten)
+			}
 			return nil, err
 		}
 	}
