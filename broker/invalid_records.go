@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,36 +14,41 @@ import (
 	"kaas/obs"
 )
 
-// A topic gets a log line every topicLineInterval, so that a noisy one does not hide the others. All
-// topics together get one every anyLineInterval.
+// An offender gets a log line every offenderInterval, so that a noisy one does not hide the others.
+// All together get linesPerSecond.
 const (
-	topicLineInterval = 10 * time.Second
-	anyLineInterval   = 100 * time.Millisecond
+	offenderInterval = 10 * time.Second
+	linesPerSecond   = 20
 )
 
 // invalidRecords logs and counts the records that fail schema validation.
 type invalidRecords struct {
 	mu sync.Mutex
 	// +checklocks:mu
-	topics map[meta.UUID]*invalidInTopic
+	topics map[meta.UUID]*invalidCounts
 	// pruneAt is the number of topics at which the deleted ones are dropped.
 	// +checklocks:mu
 	pruneAt int
+	// logged has the lines of the last offenderInterval, oldest first.
 	// +checklocks:mu
-	loggedAt time.Time
+	logged []loggedOffender
 }
 
-type invalidInTopic struct {
-	counts [schemacheck.Reasons]int64
-	// unlogged counts the records since loggedAt.
-	unlogged int64
-	loggedAt time.Time
+type invalidCounts [schemacheck.Reasons]int64
+
+type offender struct{ topic, principal, host, clientID string }
+
+type loggedOffender struct {
+	offender
+	at time.Time
 }
 
 // report takes a result with at least one fault.
 func (r *invalidRecords) report(b *Broker, request *codec.Request, p *producePartition, result *schemacheck.Result) {
-	records := r.count(b.catalog.View(), p.state.TopicID, result, b.Clock())
-	if records == 0 {
+	records := r.count(b.catalog.View(), p.state.TopicID, result)
+	clientID := string(request.ClientID[:min(len(request.ClientID), limits.AuditStringBytes)])
+	o := offender{p.state.TopicName, request.Session.Principal, request.Session.RemoteHost, clientID}
+	if !r.mayLog(o, b.Clock()) {
 		return
 	}
 	message := "records have failed schema validation, and their batch was refused"
@@ -51,47 +56,57 @@ func (r *invalidRecords) report(b *Broker, request *codec.Request, p *producePar
 		message = "records have failed schema validation, which only reports them"
 	}
 	first := result.Faults[0]
-	b.Logger.Warn(message, "topic", p.state.TopicName, "partition", p.index,
-		"principal", request.Session.Principal, "host", request.Session.RemoteHost,
-		slog.String("clientId", string(request.ClientID[:min(len(request.ClientID), limits.AuditStringBytes)])),
+	b.Logger.Warn(message, "topic", o.topic, "partition", p.index,
+		"principal", o.principal, "host", o.host, "clientId", o.clientID,
 		"reason", first.Reason.String(), "error", first.Message, "records", records)
 }
 
-// count returns the topic's invalid records since its last log line, or 0 if no line is due.
-func (r *invalidRecords) count(view *served.View, id meta.UUID, result *schemacheck.Result, now time.Time) int64 {
+func (r *invalidRecords) mayLog(o offender, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	topic := r.topics[id]
-	if topic == nil {
+	for len(r.logged) > 0 && now.Sub(r.logged[0].at) >= offenderInterval {
+		r.logged = r.logged[1:]
+	}
+	if n := len(r.logged); n >= linesPerSecond && now.Sub(r.logged[n-linesPerSecond].at) < time.Second {
+		return false
+	}
+	if slices.ContainsFunc(r.logged, func(l loggedOffender) bool { return l.offender == o }) {
+		return false
+	}
+	r.logged = append(r.logged, loggedOffender{o, now})
+	return true
+}
+
+// count returns the number of invalid records in the result.
+func (r *invalidRecords) count(view *served.View, id meta.UUID, result *schemacheck.Result) (records int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	counts := r.topics[id]
+	if counts == nil {
 		if len(r.topics) >= r.pruneAt {
-			maps.DeleteFunc(r.topics, func(id meta.UUID, _ *invalidInTopic) bool { return view.TopicByID(id) == nil })
+			maps.DeleteFunc(r.topics, func(id meta.UUID, _ *invalidCounts) bool { return view.TopicByID(id) == nil })
 			r.pruneAt = 2 * (len(r.topics) + 1)
 		}
 		if r.topics == nil {
-			r.topics = map[meta.UUID]*invalidInTopic{}
+			r.topics = map[meta.UUID]*invalidCounts{}
 		}
-		topic = &invalidInTopic{}
-		r.topics[id] = topic
+		counts = new(invalidCounts)
+		r.topics[id] = counts
 	}
 	for reason, count := range result.Counts {
-		topic.counts[reason] += count
-		topic.unlogged += count
+		counts[reason] += count
+		records += count
 	}
-	if now.Sub(topic.loggedAt) < topicLineInterval || now.Sub(r.loggedAt) < anyLineInterval {
-		return 0
-	}
-	records := topic.unlogged
-	topic.unlogged, topic.loggedAt, r.loggedAt = 0, now, now
 	return records
 }
 
-func (r *invalidRecords) countsOf(id meta.UUID) (counts [schemacheck.Reasons]int64) {
+func (r *invalidRecords) countsOf(id meta.UUID) invalidCounts {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if topic := r.topics[id]; topic != nil {
-		counts = topic.counts
+	if counts := r.topics[id]; counts != nil {
+		return *counts
 	}
-	return counts
+	return invalidCounts{}
 }
 
 // collectInvalidRecords also reports zeros, so that a rate shows the first invalid record.

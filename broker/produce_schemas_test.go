@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -10,7 +11,6 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/testkit/testutil"
-	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/meta/schemacheck"
 )
@@ -93,24 +93,28 @@ func TestValidationWithoutTheRegistry(t *testing.T) {
 	}
 }
 
-func TestInvalidRecordsAreLoggedAtABoundedRate(t *testing.T) {
+func TestEachOffenderIsLoggedAtABoundedRate(t *testing.T) {
 	t.Parallel()
-	b := newValidatingBroker(t, "reject")
-	checked, plain := meta.UUID(topicIDOf(t, b, "checked")), meta.UUID(topicIDOf(t, b, "plain"))
-	result, start := &schemacheck.Result{Counts: [schemacheck.Reasons]int64{schemacheck.Mismatch: 2}}, time.Now()
+	var r invalidRecords
+	start := time.Now()
 	for _, step := range []struct {
-		topic  meta.UUID
-		after  time.Duration
-		logged int64
+		after time.Duration
+		lines int
 	}{
-		{checked, 0, 2},
-		{plain, 0, 0},
-		{checked, time.Second, 0},
-		{plain, time.Second, 4},
-		{checked, topicLineInterval, 4},
+		{0, linesPerSecond},
+		{time.Second / 2, 0},
+		{time.Second, 5},
+		{offenderInterval - 1, 0},
+		{offenderInterval, linesPerSecond},
 	} {
-		if got := b.data.invalidRecords.count(b.catalog.View(), step.topic, result, start.Add(step.after)); got != step.logged {
-			t.Errorf("%+v: a line for %d records", step, got)
+		lines := 0
+		for client := range linesPerSecond + 5 {
+			if r.mayLog(offender{topic: "t", clientID: strconv.Itoa(client)}, start.Add(step.after)) {
+				lines++
+			}
+		}
+		if lines != step.lines {
+			t.Errorf("after %v: %d lines, want %d", step.after, lines, step.lines)
 		}
 	}
 }

@@ -132,7 +132,8 @@ func (c *Console) runProduction(ctx context.Context, q question) (*outcome, erro
 		return nil, err
 	}
 	for _, t := range response.(*kmsg.ProduceResponse).Topics {
-		for _, result := range t.Partitions {
+		if len(t.Partitions) > 0 {
+			result := t.Partitions[0]
 			message := result.ErrorMessage
 			if len(result.ErrorRecords) > 0 { // the message of the batch may only count them
 				message = cmp.Or(result.ErrorRecords[0].ErrorMessage, message)

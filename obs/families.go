@@ -84,7 +84,7 @@ var Families = []Family{
 	{"kaas_topic_received_records_total", KindCounter, []string{"topic"}, "Records that producers appended to a topic on this broker. It does not jump when partitions move between brokers.", "kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec"},
 	{"kaas_topic_received_bytes_total", KindCounter, []string{"topic"}, "Bytes of the batches that producers appended to a topic on this broker, as they are stored.", "kafka.server:type=BrokerTopicMetrics,name=BytesInPerSec"},
 	{"kaas_topic_sent_bytes_total", KindCounter, []string{"topic"}, "Bytes of a topic's batches in this broker's fetch responses.", "kafka.server:type=BrokerTopicMetrics,name=BytesOutPerSec"},
-	{"kaas_topic_invalid_records_total", KindCounter, []string{"topic", "reason"}, "Produced records that failed schema validation on this broker. The reason is no_schema_id, unknown_schema, wrong_subject, mismatch, too_complex or registry_unavailable.", ""},
+	{"kaas_topic_invalid_records_total", KindCounter, []string{"topic", "reason"}, "Schema registry: produced records that failed schema validation on this broker. The reason is no_schema_id, unknown_schema, wrong_subject, mismatch, too_complex or registry_unavailable.", ""},
 	{"kaas_topic_size_bytes", KindGauge, []string{"topic"}, "Bytes of a topic's segments.", "kafka.log:type=Log,name=Size"},
 
 	{"kaas_topics_cleanup_paused", KindGauge, nil, "Topics without retention and compaction because their configuration or the topic defaults are not known. The log has the reason.", ""},

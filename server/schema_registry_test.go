@@ -188,6 +188,7 @@ func TestSchemaMetrics(t *testing.T) {
 		c.awaitSample("kaas_schema_registry_"+series, want, want)
 	}
 	c.awaitSample(`kaas_memory_share_used_bytes{share="schemas"}`, 1, 1<<20)
+	c.fill("validated", 0, map[string]*string{config.ValueValidationKey: new("true")})
 	var text strings.Builder
 	c.registry.Write(&text)
 	for _, f := range obs.Families {
