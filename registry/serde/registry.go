@@ -82,8 +82,9 @@ type Decoded struct {
 type Registry struct {
 	client *sr.Client
 	// slots has an element for each download, and asking for each question about a subject.
-	slots, asking chan struct{}
-	subjects      subjectAnswers
+	slots    chan struct{}
+	asking   chan struct{}
+	subjects subjectAnswers
 	// compiling lets one schema compile at a time, which takes far more memory than its text.
 	compiling sync.Mutex
 	misses    misses
