@@ -1,0 +1,74 @@
+// Package resourceapi has the messages with which kaas diff and kaas apply read and write a
+// broker's resources. They travel as calls of codec/extension, and any broker of a cluster answers.
+package resourceapi
+
+import (
+	"encoding/json"
+
+	"kaas/codec/extension"
+	"kaas/meta"
+)
+
+// SetAnnotation names the set whose apply created a resource. Only such a resource can be pruned,
+// and only by that set.
+const SetAnnotation = "kaas.io/created-by-set"
+
+// List is the question of extension.ListResources.
+type List struct {
+	Kind meta.Kind `json:"kind"`
+	// Names, if any, are the only values of metadata.name to return.
+	Names []string `json:"names,omitempty"`
+	// After is the Next of the previous page.
+	After string `json:"after,omitempty"`
+}
+
+// Page is the result of extension.ListResources.
+type Page struct {
+	// Objects are those that the caller may describe, with their status, sorted by name. They have no
+	// passwords and no keys of passwords, and a Secret has only its metadata.
+	Objects []json.RawMessage `json:"objects"`
+	// Next is empty on the last page.
+	Next string `json:"next,omitempty"`
+}
+
+// Write is the question of extension.WriteResources. Each change succeeds or fails alone.
+type Write struct {
+	// Set is the name of the set of manifests.
+	Set string `json:"set"`
+	// DryRun makes every check and writes nothing.
+	DryRun    bool     `json:"dryRun,omitempty"`
+	TimeoutMs int32    `json:"timeoutMs"`
+	Changes   []Change `json:"changes"`
+}
+
+// Change creates, replaces or prunes one resource.
+type Change struct {
+	Kind meta.Kind `json:"kind"`
+	Name string    `json:"name"`
+	// ResourceVersion is that of the listed resource, or empty for a creation. The change is refused
+	// with Conflict if the resource is no longer the one that was compared.
+	ResourceVersion string `json:"resourceVersion,omitempty"`
+	// Object is the manifest, without a status. The broker sets SetAnnotation at a creation, and keeps
+	// what is its own and not the manifest's, such as a topic's id and a user's password.
+	Object json.RawMessage `json:"object,omitempty"`
+	// Prune deletes the resource, and needs ResourceVersion. A topic goes to the trash.
+	Prune bool `json:"prune,omitempty"`
+}
+
+// Written is the result of extension.WriteResources, in the order of the changes.
+type Written struct {
+	Results []Result `json:"results"`
+}
+
+// Result says what became of a change, or with DryRun what would.
+type Result struct {
+	Error    *extension.Error `json:"error,omitempty"`
+	Conflict bool             `json:"conflict,omitempty"`
+	// Unchanged is set if the broker has all that the manifest says. Only the broker can tell that of a
+	// manifest with a password or keys.
+	Unchanged bool `json:"unchanged,omitempty"`
+	// Restored is set if a topic comes back from the trash, and holds its manifest from there.
+	Restored json.RawMessage `json:"restored,omitempty"`
+	// Generation is the one that the status must have observed for its Ready condition to count.
+	Generation int64 `json:"generation,omitempty"`
+}
