@@ -23,7 +23,7 @@ func (t *Turn) WithAdmission(admit func(part any) bool, read func()) {
 func (t *Turn) Admit(part any) bool { return t.core.admit == nil || t.core.admit(part) }
 
 // Room is how many bytes of records, counted by Record.Bytes, fit into one Emit.
-func (t *Turn) Room() int { return t.core.maxBatch - batchOverheadBytes }
+func (t *Turn) Room() int { return max(0, t.core.maxBatch-batchOverheadBytes) }
 
 // Bytes is an upper bound for the size of the record in a batch.
 func (r *Record) Bytes() int { return len(r.Key) + len(r.Value) + recordOverheadBytes }
