@@ -61,6 +61,8 @@ type Session struct {
 	connections   *connectionWatch
 	// promoting has the brokers look at all of their source while they are asked for reports.
 	promoting bool
+	// answeringSeed counts the failures that made askAnyBroker turn to the next of seeds.
+	answeringSeed atomic.Int64
 }
 
 // connectionWatch remembers why a broker cannot be reached. franz-go retries until the deadline and
