@@ -39,6 +39,7 @@ func (a *Admin) describeConfigsAPI() codec.API {
 
 func refuseDescribeConfigs(request *kmsg.DescribeConfigsRequest, response *kmsg.DescribeConfigsResponse, errorCode int16, throttleMs int32) {
 	response.ThrottleMillis = throttleMs
+	refuseCalls(readingCalls, &request.UnknownTags, &response.UnknownTags, errorCode)
 	for i := range request.Resources {
 		response.Resources = append(response.Resources, describedResource(&request.Resources[i], &failure{code: kerr.TypedErrorForCode(errorCode)}))
 	}
@@ -46,6 +47,7 @@ func refuseDescribeConfigs(request *kmsg.DescribeConfigsRequest, response *kmsg.
 
 func (a *Admin) describeConfigs(r *codec.Request, request *kmsg.DescribeConfigsRequest) {
 	response := request.ResponseKind().(*kmsg.DescribeConfigsResponse)
+	a.answerCalls(r, readingCalls, &request.UnknownTags, &response.UnknownTags)
 	shared := map[string]sharedConfigs{}
 	for i := 0; i < len(request.Resources) && !r.AnswerRefused(); i++ {
 		resource := &request.Resources[i]

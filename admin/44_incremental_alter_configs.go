@@ -35,6 +35,7 @@ func (a *Admin) incrementalAlterConfigsAPI() codec.API {
 
 func refuseIncrementalAlterConfigs(request *kmsg.IncrementalAlterConfigsRequest, response *kmsg.IncrementalAlterConfigsResponse, errorCode int16, throttleMs int32) {
 	response.ThrottleMillis = throttleMs
+	refuseCalls(writingCalls, &request.UnknownTags, &response.UnknownTags, errorCode)
 	for i := range request.Resources {
 		result := kmsg.NewIncrementalAlterConfigsResponseResource()
 		result.ResourceType, result.ResourceName = request.Resources[i].ResourceType, request.Resources[i].ResourceName
@@ -68,6 +69,7 @@ func (a *Admin) incrementalAlterConfigs(r *codec.Request, request *kmsg.Incremen
 		}
 		response.Resources = append(response.Resources, result)
 	}
+	a.answerCalls(r, writingCalls, &request.UnknownTags, &response.UnknownTags)
 	r.Respond(response)
 }
 
