@@ -207,6 +207,15 @@ func EncodeDocument(object meta.Object) (string, error) {
 	return yamltext.FromJSON(raw)
 }
 
+// EncodeReadable is EncodeDocument for output that people read and edit. A schema is a block scalar.
+func EncodeReadable(object meta.Object) (string, error) {
+	raw, err := manifestJSON(object)
+	if err != nil {
+		return "", err
+	}
+	return yamltext.ReadableFromJSON(raw)
+}
+
 func manifestJSON(object meta.Object) ([]byte, error) {
 	out := manifest{APIVersion: meta.APIVersion, Kind: object.ResourceKind(), Metadata: *object.Meta()}
 	if user, ok := object.(*meta.KafkaUser); ok && meta.IsStrimziAPIVersion(user.APIVersion) {
