@@ -12,6 +12,7 @@ import (
 type InspectedDocument struct {
 	Text   string
 	Object meta.Object // nil if the document is empty, of another kind, or has an Err
+	Kind   meta.Kind   // also of a document that is no resource of kaas
 	Note   string      // what has no effect in it
 	Err    error
 }
@@ -27,7 +28,7 @@ func Inspect(content string) ([]InspectedDocument, error) {
 	var reader yamltext.Reader
 	for i, segment := range segments {
 		parsed, err := readManifest(&reader, segment)
-		documents[i] = InspectedDocument{Text: segment, Object: parsed.object, Note: parsed.note, Err: err}
+		documents[i] = InspectedDocument{Text: segment, Object: parsed.object, Kind: parsed.key.Kind, Note: parsed.note, Err: err}
 	}
 	return documents, nil
 }

@@ -330,3 +330,10 @@ func (b *Broker) DescribeCluster() []Entry {
 	}
 	return entries
 }
+
+// WithoutDynamic returns a copy that has no dynamic values, and takes its own.
+func (b *Broker) WithoutDynamic() *Broker {
+	fresh := *b
+	fresh.dynamic = &dynamicState{}
+	return &fresh
+}

@@ -1,8 +1,10 @@
 package validate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,15 +20,33 @@ import (
 	"kaas/registry/manifests"
 )
 
-// reconcile reports each resource that would not become Ready.
-func (c *checker) reconcile(ctx context.Context, resources []resource) error {
+// check reports each resource that would not become Ready.
+func (c *checker) check(ctx context.Context, resources []resource) error {
+	objects, err := reconcile(ctx, c.config(), resources, nil)
+	for i, object := range objects {
+		c.addVerdict(resources[i], object)
+	}
+	return err
+}
+
+// config returns nil unless the broker's configuration is known.
+func (c *checker) config() *config.Broker {
+	if len(c.configs) != 1 {
+		return nil
+	}
+	return c.configs[0]
+}
+
+// reconcile returns each resource with the status that a broker would give it. known may be nil.
+// earlier has, by nameOf, the objects whose status the resources start with.
+func reconcile(ctx context.Context, known *config.Broker, resources []resource, earlier map[string]meta.Object) ([]meta.Object, error) {
 	cfg := config.DefaultBroker()
-	if len(c.configs) == 1 {
-		cfg = c.configs[0]
+	if known != nil {
+		cfg = known.WithoutDynamic() // the reconcilers set dynamic values
 	}
 	ctx, cancel := context.WithTimeout(ctx, limits.ValidateTimeout)
 	defer cancel()
-	store := newMemoryStore(resources)
+	store := newMemoryStore(resources, earlier)
 	var stops []func()
 	defer func() {
 		for _, stop := range slices.Backward(stops) {
@@ -34,40 +54,52 @@ func (c *checker) reconcile(ctx context.Context, resources []resource) error {
 		}
 	}()
 	all := kube.Reconcilers{
-		Store: store, Config: cfg, Logger: obs.Discard(), AllBrokers: true, UnknownBroker: len(c.configs) != 1,
+		Store: store, Config: cfg, Logger: obs.Discard(), AllBrokers: true, UnknownBroker: known == nil,
 		Started: func(_ meta.Kind, stop func()) { stops = append(stops, stop) },
 	}
 	if err := all.StartAll(ctx); err != nil {
-		return fmt.Errorf("cannot check the resources: %w", err)
+		return nil, fmt.Errorf("cannot check the resources: %w", err)
 	}
 	schemas, err := manifests.Start(ctx, manifests.Options{
 		Store: store, Logger: all.Logger, Subjects: &manifests.Subjects{}, Registry: schemaParser{},
 		InCharge: func() bool { return true },
 	})
 	if err != nil {
-		return fmt.Errorf("cannot check the schemas: %w", err)
+		return nil, fmt.Errorf("cannot check the schemas: %w", err)
 	}
 	stops = append(stops, schemas.Stop)
-	for _, r := range resources {
-		ready, err := store.awaitReady(ctx, r.object)
-		if err != nil {
-			return err
+	objects := make([]meta.Object, len(resources))
+	for i, r := range resources {
+		if objects[i], err = store.awaitStatus(ctx, r.object); err != nil {
+			return nil, err
 		}
-		message := fmt.Sprintf("%s: %s (%s)", nameOf(r.object), ready.Message, ready.Reason)
-		switch {
-		case ready.Reason == "SecretNotFound": // Secrets are seldom kept beside the manifests
-			c.add(r.file, r.locate(ready.Message), severityWarning, message)
-		case ready.Reason == "UnmatchedACLHost":
-			c.add(r.file, r.locate(ready.Message), severityWarning, message)
-		case ready.Status != "True":
-			c.add(r.file, r.locate(ready.Message), severityError, message)
-			continue // the message covers the note's fields
-		case r.object.ResourceKind() == meta.KindSchema && ready.Message != "":
-			c.add(r.file, r.locate(ready.Message), severityWarning, nameOf(r.object)+": "+ready.Message)
-		}
-		c.addNote(r)
 	}
-	return nil
+	return objects, nil
+}
+
+// groupBound matches a refusal by limits that a broker's configuration can move.
+var groupBound = regexp.MustCompile(`must be (in the range|(less|greater) than) `)
+
+// addVerdict reports the condition Ready of a reconciled resource.
+func (c *checker) addVerdict(r resource, reconciled meta.Object) {
+	ready := cmp.Or(meta.ReadyCondition(reconciled), &meta.Condition{Status: "True"}) // a Secret has none
+	message := fmt.Sprintf("%s: %s (%s)", nameOf(r.object), ready.Message, ready.Reason)
+	kind := r.object.ResourceKind()
+	switch {
+	case ready.Reason == "SecretNotFound": // Secrets are seldom kept beside the manifests
+		c.add(r.file, r.locate(ready.Message), severityWarning, message)
+	case ready.Reason == "UnmatchedACLHost":
+		c.add(r.file, r.locate(ready.Message), severityWarning, message)
+	case c.isSet && c.config() == nil && kind == meta.KindGroupConfig && groupBound.MatchString(ready.Message):
+		c.add(r.file, r.locate(ready.Message), severityWarning, message+", unless the broker has other limits")
+	case ready.Status != "True":
+		c.add(r.file, r.locate(ready.Message), severityError, message)
+		c.refused[r.place()] = true
+		return // the message covers the note's fields
+	case kind == meta.KindSchema && ready.Message != "":
+		c.add(r.file, r.locate(ready.Message), severityWarning, nameOf(r.object)+": "+ready.Message)
+	}
+	c.addNote(r)
 }
 
 // addNote reports what has no effect in a manifest.
@@ -82,7 +114,7 @@ func (c *checker) addNote(r resource) {
 	c.add(r.file, r.locate(strings.TrimPrefix(r.note, nameOf(r.object))), severity, r.note)
 }
 
-// memoryStore lists fixed resources and keeps the conditions that reconcilers write.
+// memoryStore lists fixed resources and keeps the status that reconcilers write.
 type memoryStore struct {
 	kube.DevStore // its watches never have an event
 	objects       []meta.Object
@@ -90,18 +122,22 @@ type memoryStore struct {
 
 	mu sync.Mutex
 	// +checklocks:mu
-	ready map[string]meta.Condition
+	reconciled map[string]meta.Object
 }
 
-// newMemoryStore presents the resources as new, each younger than those before it, so that the
-// later of two conflicting ones is reported.
-func newMemoryStore(resources []resource) *memoryStore {
-	s := &memoryStore{written: make(chan struct{}, 1), ready: map[string]meta.Condition{}}
+// newMemoryStore presents each resource as younger than those before it, and than those that were
+// there earlier, so that the later of two conflicting ones is reported.
+func newMemoryStore(resources []resource, earlier map[string]meta.Object) *memoryStore {
+	s := &memoryStore{written: make(chan struct{}, 1), reconciled: map[string]meta.Object{}}
 	for i, r := range resources {
 		object := r.object.Clone()
 		meta.ClearStatus(object)
 		m := object.Meta()
-		m.UID, m.ResourceVersion, m.Generation, m.CreationTimestamp = strconv.Itoa(i), "1", 1, time.Unix(int64(i)+1, 0)
+		m.UID, m.ResourceVersion, m.Generation, m.CreationTimestamp = strconv.Itoa(i), "1", 1, time.Unix(int64(len(resources)+i)+1, 0)
+		if before := earlier[nameOf(object)]; before != nil {
+			meta.ShareStatus(object, before.Clone())
+			m.Generation, m.CreationTimestamp = 2, time.Unix(int64(i)+1, 0)
+		}
 		s.objects = append(s.objects, object)
 	}
 	return s
@@ -128,9 +164,9 @@ func (*memoryStore) Update(_ context.Context, object meta.Object) (meta.Object, 
 }
 
 func (s *memoryStore) UpdateStatus(_ context.Context, object meta.Object) (meta.Object, error) {
-	if ready := meta.ReadyCondition(object); ready != nil {
+	if meta.ReadyCondition(object) != nil {
 		s.mu.Lock()
-		s.ready[nameOf(object)] = *ready
+		s.reconciled[nameOf(object)] = object.Clone()
 		s.mu.Unlock()
 	}
 	parallel.Signal(s.written)
@@ -141,21 +177,21 @@ func (s *memoryStore) UpdateStatusAll(ctx context.Context, objects []meta.Object
 	return meta.WriteEach(ctx, objects, s.UpdateStatus)
 }
 
-func (s *memoryStore) awaitReady(ctx context.Context, object meta.Object) (meta.Condition, error) {
+func (s *memoryStore) awaitStatus(ctx context.Context, object meta.Object) (meta.Object, error) {
 	if object.ResourceKind() == meta.KindSecret {
-		return meta.Condition{Status: "True"}, nil // it has no status
+		return object, nil // it has no status
 	}
 	for {
 		s.mu.Lock()
-		ready, ok := s.ready[nameOf(object)]
+		reconciled, ok := s.reconciled[nameOf(object)]
 		s.mu.Unlock()
 		if ok {
-			return ready, nil
+			return reconciled, nil
 		}
 		select {
 		case <-s.written:
 		case <-ctx.Done():
-			return ready, fmt.Errorf("the check of %s did not finish: %w", nameOf(object), ctx.Err())
+			return nil, fmt.Errorf("the check of %s did not finish: %w", nameOf(object), ctx.Err())
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -42,8 +43,19 @@ type Report struct {
 }
 
 func (r *Report) add(file string, line int, severity, message string) {
-	r.Findings = append(r.Findings, Finding{File: file, Line: line, Severity: severity, Message: message})
-	switch severity {
+	r.addFinding(Finding{File: file, Line: line, Severity: severity, Message: oneLine(message)})
+}
+
+// oneLine joins the errors of a message, and drops the excerpts that CEL prints below its own.
+func oneLine(message string) string {
+	lines := strings.Split(strings.TrimRight(message, "\n"), "\n")
+	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" || strings.HasPrefix(line, " | ") })
+	return strings.Join(lines, "; ")
+}
+
+func (r *Report) addFinding(f Finding) {
+	r.Findings = append(r.Findings, f)
+	switch f.Severity {
 	case severityError:
 		r.Errors++
 	case severityWarning:
@@ -94,6 +106,8 @@ type document struct {
 	start int // its first line in the file
 	text  string
 }
+
+func (d document) place() string { return fmt.Sprintf("%s:%d", d.file, d.firstLine()) }
 
 // firstLine is the first line with content.
 func (d document) firstLine() int {

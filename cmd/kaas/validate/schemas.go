@@ -26,14 +26,23 @@ type Schemas struct {
 	registry  *memoryRegistry
 	// levels has the compatibility level of each manifest's subject before the change.
 	levels map[string]check.Level
+	// undecided is the severity of what only a registry can decide.
+	undecided string
+}
+
+func newSchemas(dir string) *Schemas {
+	s := &Schemas{
+		checker: *newChecker(), dir: dir, registry: newMemoryRegistry(), levels: map[string]check.Level{},
+		undecided: severityError,
+	}
+	s.onlySchemas, s.Changed = true, new(0)
+	return s
 }
 
 type schemaManifest struct {
 	registry.Manifest
 	document
 }
-
-func (m schemaManifest) place() string { return fmt.Sprintf("%s:%d", m.file, m.firstLine()) }
 
 // ReadSchemas fails if there is no manifest, because the path is then likely wrong. What is wrong
 // with single files is in the report.
@@ -50,8 +59,7 @@ func readSchemas(dir string) (*Schemas, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %q: %w", dir, errors.Unwrap(err))
 	}
-	s := &Schemas{checker: *newChecker(), dir: dir, registry: newMemoryRegistry(), levels: map[string]check.Level{}}
-	s.onlySchemas, s.Changed = true, new(0)
+	s := newSchemas(dir)
 	if info.IsDir() {
 		s.readDirectory(dir)
 	} else {
@@ -112,7 +120,11 @@ func (s *Schemas) judge(ctx context.Context, m schemaManifest, about string) (ad
 	before := s.registry.fork()
 	registered, err := s.registry.apply(ctx, m.Manifest)
 	if err != nil {
-		s.addSchema(m, severityError, "%s.%s", strings.TrimSuffix(err.Error(), "."), about)
+		severity := severityError
+		if errors.Is(err, registry.ErrMissingReference) {
+			severity = s.undecided
+		}
+		s.addSchema(m, severity, "%s.%s", strings.TrimSuffix(err.Error(), "."), about)
 		return false, err
 	}
 	added = s.registry.versions() > before.versions()

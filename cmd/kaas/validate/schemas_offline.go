@@ -53,6 +53,10 @@ func (s *Schemas) CompareWithDirectory(ctx context.Context, b Baseline) error {
 	if err != nil {
 		return fmt.Errorf("--against: %w", err)
 	}
+	return s.compareWith(ctx, old, level, policy)
+}
+
+func (s *Schemas) compareWith(ctx context.Context, old *Schemas, level check.Level, policy check.Policy) error {
 	defaults := state.Config{Level: string(level), Policy: string(policy)}
 	if err := s.registry.setDefaults(defaults); err != nil {
 		return err
@@ -77,7 +81,7 @@ func (s *Schemas) CompareWithDirectory(ctx context.Context, b Baseline) error {
 	// A subject that seems new may be in an old file that cannot be read.
 	for _, f := range old.Findings {
 		if f.Severity == severityError && hasNewSubject {
-			s.add(f.File, f.Line, severityError, "an earlier version may be missing, so compare with a registry: "+f.Message)
+			s.add(f.File, f.Line, s.undecided, "an earlier version may be missing, so compare with a registry: "+f.Message)
 		}
 	}
 	return ctx.Err()
@@ -153,7 +157,7 @@ func (c *comparison) compare(ctx context.Context, m schemaManifest) {
 	switch {
 	case err != nil:
 	case unusable != nil:
-		c.addSchema(m, severityError, "its earlier schema at %s cannot be used, so compare with a registry: %v",
+		c.addSchema(m, c.undecided, "its earlier schema at %s cannot be used, so compare with a registry: %v",
 			old.place(), unusable)
 	case added && existed && level.Transitive():
 		c.addSchema(m, severityNote, "%s also covers versions before %s, which only a registry has", level, old.place())

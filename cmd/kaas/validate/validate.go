@@ -1,5 +1,6 @@
 // Package validate checks manifests and broker configuration offline, for kaas validate.
 // For kaas schemas check, it also compares KafkaSchema manifests with earlier versions.
+// For kaas diff and kaas apply, it reads a directory as a Set.
 //
 // It has no rules of its own. Files go through the file store's parser and the broker's
 // configuration loader, and resources through the real reconcilers, on a store in memory.
@@ -20,6 +21,7 @@ import (
 	"kaas/admin/policy"
 	"kaas/internal/limits"
 	"kaas/kube/filestore"
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -36,12 +38,17 @@ type checker struct {
 	seen      map[string]bool // files, by their absolute path
 	resources []resource
 	configs   []*config.Broker
+	// refused has the places of the resources that would not become Ready.
+	refused map[string]bool
+	// isSet is for kaas apply, which may delete what is absent. Whatever may hide a manifest is then
+	// an error, and what only the running broker can decide is not.
+	isSet bool
 	// onlySchemas skips server.properties, and resources other than KafkaSchema.
 	onlySchemas bool
 }
 
 func newChecker() *checker {
-	return &checker{Report: Report{Findings: []Finding{}}, seen: map[string]bool{}}
+	return &checker{Report: Report{Findings: []Finding{}}, seen: map[string]bool{}, refused: map[string]bool{}}
 }
 
 // Paths checks files and directories; "-" is stdin. What is wrong with them is in the report.
@@ -57,7 +64,7 @@ func Paths(ctx context.Context, paths []string, stdin io.Reader) (*Report, error
 		}
 	}
 	for _, resources := range byNamespace(c.resources) {
-		if err := c.reconcile(ctx, c.withoutDuplicates(resources)); err != nil {
+		if err := c.check(ctx, c.withoutDuplicates(resources)); err != nil {
 			return nil, err
 		}
 	}
@@ -78,18 +85,25 @@ func (c *checker) readDirectory(dir string) {
 	}
 	for _, entry := range entries {
 		name, path := entry.Name(), filepath.Join(dir, entry.Name())
-		switch extension := strings.ToLower(filepath.Ext(name)); {
+		isConfig := strings.EqualFold(name, "server.properties") && !c.onlySchemas
+		switch {
 		case strings.HasPrefix(name, "."):
 		case entry.IsDir():
 			c.readDirectory(path)
-		case extension == ".yaml" || extension == ".yml" || name == "server.properties" && !c.onlySchemas:
+		case hasExtension(name, ".yaml", ".yml") || isConfig:
 			if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a named pipe would block
 				c.add(path, 0, severityError, "it is not a regular file")
 			} else {
 				c.readFile(path)
 			}
+		case c.isSet:
+			c.checkSkipped(path)
 		}
 	}
+}
+
+func hasExtension(name string, extensions ...string) bool {
+	return slices.Contains(extensions, strings.ToLower(filepath.Ext(name)))
 }
 
 func (c *checker) unreadable(path string, err error) {
@@ -112,7 +126,7 @@ func (c *checker) readFile(path string) {
 		return
 	}
 	defer func() { _ = f.Close() }() // it was only read
-	if strings.HasSuffix(path, ".properties") {
+	if hasExtension(path, ".properties") {
 		c.readProperties(path, f)
 	} else {
 		c.readManifests(path, f)
@@ -131,6 +145,14 @@ func (c *checker) readManifests(name string, in io.Reader) {
 	}
 	if err != nil {
 		c.unreadable(name, err)
+		return
+	}
+	text := yamltext.Decoded(string(content))
+	if c.hasConflict(name, text) || isUnrelated(documents) {
+		return
+	}
+	if c.isSet && strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")) == "" {
+		c.add(name, 0, severityError, "it is empty, as after a write that failed; remove it, or put a comment in it")
 	}
 	line := 1
 	for _, d := range documents {
@@ -149,6 +171,9 @@ func (c *checker) readManifests(name string, in io.Reader) {
 		case d.Object != nil:
 			c.Resources++
 			c.resources = append(c.resources, resource{d.Object, place, d.Note})
+		case c.isSet && (d.Kind == "List" || isKaasKind(string(d.Kind))):
+			why := cmp.Or(d.Note, fmt.Sprintf("kind %s is not read; check apiVersion and kind", d.Kind))
+			c.add(name, place.firstLine(), severityError, "it would be skipped: "+why)
 		case d.Note != "":
 			c.add(name, place.firstLine(), severityWarning, "skipped: "+d.Note)
 		}
@@ -165,10 +190,16 @@ func (c *checker) readProperties(path string, in io.Reader) {
 		return
 	}
 	place := document{path, 1, string(content)}
+	if c.hasConflict(path, place.text) {
+		return
+	}
+	for _, key := range config.RepeatedKeys(content) {
+		c.add(path, key.Line, severityError, key.Message)
+	}
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "KAFKA_") })
 	cfg, warnings, err := config.LoadBroker([]string{path}, env, nil)
 	if err != nil {
-		c.add(path, place.locateProperty(err.Error()), severityError, err.Error())
+		c.addConfigError(place, err)
 		return
 	}
 	c.configs = append(c.configs, cfg)
@@ -176,7 +207,7 @@ func (c *checker) readProperties(path string, in io.Reader) {
 		c.add(path, place.locateProperty(w.Message), severityWarning, w.Message)
 	}
 	problems := []error{config.CheckInitialTopics(cfg.InitialTopics)}
-	for kind, expression := range map[policy.Kind]string{policy.CreateTopic: cfg.CreateTopicPolicy, policy.AlterConfig: cfg.AlterConfigPolicy, policy.DeleteTopic: cfg.DeleteTopicPolicy} {
+	for kind, expression := range policyExpressions(cfg) {
 		_, err := policy.Compile(kind, expression)
 		problems = append(problems, err)
 	}
@@ -185,6 +216,27 @@ func (c *checker) readProperties(path string, in io.Reader) {
 			c.add(path, place.locateProperty(err.Error()), severityError, err.Error())
 		}
 	}
+}
+
+func policyExpressions(cfg *config.Broker) map[policy.Kind]string {
+	return map[policy.Kind]string{
+		policy.CreateTopic: cfg.CreateTopicPolicy, policy.AlterConfig: cfg.AlterConfigPolicy, policy.DeleteTopic: cfg.DeleteTopicPolicy,
+	}
+}
+
+// addConfigError gives each of several joined errors its own finding.
+func (c *checker) addConfigError(place document, err error) {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok && errors.Join(joined.Unwrap()...).Error() == err.Error() {
+		for _, one := range joined.Unwrap() {
+			c.addConfigError(place, one)
+		}
+		return
+	}
+	severity, message := severityError, err.Error()
+	if c.isSet && strings.Contains(message, `cannot resolve "${`) { // the variable or file is on the broker's machine
+		severity, message = severityWarning, "its defaults and policies are not used: "+message
+	}
+	c.add(place.file, place.locateProperty(message), severity, message)
 }
 
 // byNamespace separates resources only if they name several namespaces. A manifest without one

@@ -51,7 +51,7 @@ func (r *Reader) parse(text string) (*yaml.Node, error) {
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 		return nil, nil
 	} else if err != nil {
-		return nil, syntaxError(text, err)
+		return nil, SyntaxError{syntaxError(text, err)}
 	}
 	// Without this check a second resource would be dropped in silence.
 	if err := decoder.Decode(&next); !errors.Is(err, io.EOF) {
@@ -125,6 +125,9 @@ func EstimateValues(text string) int {
 	}
 	return count
 }
+
+// SyntaxError is the error for text that is no YAML, as opposed to YAML that is no resource.
+type SyntaxError struct{ error }
 
 // syntaxError adds the likely cause where the parser's message does not give it.
 func syntaxError(text string, err error) error {
