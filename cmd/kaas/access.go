@@ -9,7 +9,7 @@ import (
 )
 
 func usersCommand() *cobra.Command {
-	cmd := commandGroup("users", "List SCRAM users, set their passwords and delete them", "  kaas users set alice --password-file alice.txt\n  kaas users list")
+	cmd := commandGroup("users", "List and describe users, set their passwords and delete them", "  kaas users set alice --password-file alice.txt\n  kaas users list")
 	f := addClientFlags(cmd)
 	var file, mechanism string
 	var iterations int32
@@ -32,10 +32,20 @@ func usersCommand() *cobra.Command {
 	set.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "the `mechanism`: SCRAM-SHA-256 or SCRAM-SHA-512")
 	set.Flags().Int32Var(&iterations, "iterations", 4096, "the `number` of SCRAM iterations, from 4096 to 16384")
 	completeFlag(set, "mechanism", oneOf("SCRAM-SHA-256", "SCRAM-SHA-512"))
-	cmd.AddCommand(set, &cobra.Command{
-		Use: "list", Short: "List the users that have SCRAM credentials", Args: cobra.NoArgs, Example: "  kaas users list -o json",
-		RunE: f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ListUsers(ctx) }),
-	}, f.askFirst(&cobra.Command{
+	export := f.admin(func(ctx context.Context, s *cli.Session, names []string) error { return s.ExportUsers(ctx, names) })
+	list := &cobra.Command{
+		Use: "list", Short: "List the users that have SCRAM credentials", Args: cobra.NoArgs,
+		Long: `List the users that have SCRAM credentials. -o yaml prints every user as a KafkaUser with its
+ACLs and quotas, also those without credentials. It prints no passwords.`,
+		Example: "  kaas users list -o json\n  kaas users list -o yaml > users.yaml",
+		RunE:    f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ListUsers(ctx) }),
+	}
+	describe := &cobra.Command{
+		Use: "describe USER", Short: "Show a user's mechanisms, ACLs and quotas", Example: "  kaas users describe alice",
+		Args: oneName("user"), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: f.admin(func(ctx context.Context, s *cli.Session, args []string) error { return s.DescribeUser(ctx, args[0]) }),
+	}
+	cmd.AddCommand(set, f.withManifests(list, export), f.withManifests(describe, export), f.askFirst(&cobra.Command{
 		Use: "delete USER...", Short: "Delete the SCRAM credentials of users; their ACLs stay", Example: "  kaas users delete alice",
 		Args: someNames("user"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: f.admin(func(ctx context.Context, s *cli.Session, names []string) error { return s.DeleteUsers(ctx, names) }),
@@ -53,6 +63,7 @@ func aclsCommand() *cobra.Command {
 		RunE:    f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ListACLs(ctx, filter) }),
 	}
 	addACLFlags(list, f, &filter)
+	f.withManifests(list, f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ExportACLs(ctx, filter) }))
 	cmd.AddCommand(list,
 		aclChangeCommand(f, "create", "Create an ACL for each combination of principal, resource and operation", (*cli.Session).CreateACLs),
 		aclChangeCommand(f, "delete", "Delete exactly the ACLs that the same flags would create", (*cli.Session).DeleteACLs))

@@ -44,6 +44,10 @@ func (f *outputFlag) String() string {
 
 func (f *outputFlag) Set(value string) error {
 	if f.json = value == "json"; !f.json && value != "text" && value != "table" {
+		if value == "yaml" {
+			return errors.New("use text or json; only the commands that list and describe topics, users, ACLs, quotas, " +
+				"configs and schemas print manifests")
+		}
 		return errors.New("use text or json")
 	}
 	return nil

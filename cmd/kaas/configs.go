@@ -34,12 +34,20 @@ func configsCommand() *cobra.Command {
 	var all bool
 	describe := &cobra.Command{
 		Use: "describe [KEY...]", Short: "Show the settings that differ from the defaults, by default of each broker", PreRunE: choose,
-		Example: "  kaas configs describe --broker 1 --all\n  kaas configs describe --group workers share.auto.offset.reset",
+		Example: "  kaas configs describe --broker 1 --all\n  kaas configs describe --group workers share.auto.offset.reset\n" +
+			"  kaas configs describe -o yaml > configs.yaml    # also of all groups and client metrics",
 		RunE: f.admin(func(ctx context.Context, s *cli.Session, keys []string) error {
 			return s.DescribeConfigs(ctx, resource, keys, all)
 		}),
 	}
 	describe.Flags().BoolVar(&all, "all", false, "include the defaults")
+	export := f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ExportConfigs(ctx, resource) })
+	f.withManifests(describe, func(cmd *cobra.Command, keys []string) error {
+		if len(keys) > 0 {
+			return errors.New("a manifest with only some keys would remove the others; leave out either the keys or -o yaml")
+		}
+		return export(cmd, nil)
+	}, "all")
 	cmd.AddCommand(describe, &cobra.Command{
 		Use: "set KEY=VALUE...", Short: "Change settings", Args: someNames("setting"), PreRunE: choose,
 		Example: "  kaas configs set --group workers share.auto.offset.reset=earliest",

@@ -26,10 +26,12 @@ func quotasCommand() *cobra.Command {
 		}
 		return entity.Check()
 	}
-	cmd.AddCommand(&cobra.Command{
+	list := &cobra.Command{
 		Use: "list", Short: "List all quotas, or those of some entities", Args: cobra.NoArgs, PreRunE: choose, Example: "  kaas quotas list --user alice",
 		RunE: f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ListQuotas(ctx, entity) }),
-	}, &cobra.Command{
+	}
+	f.withManifests(list, f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ExportQuotas(ctx, entity) }))
+	cmd.AddCommand(list, &cobra.Command{
 		Use: "set QUOTA=NUMBER...", Short: "Set quotas", Args: someNames("quota"), PreRunE: choose,
 		Long: `Set quotas. Each holds for each broker. Users and client ids have producer_byte_rate,
 consumer_byte_rate, request_percentage and controller_mutation_rate. An IP address has

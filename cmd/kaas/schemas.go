@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kaas/cmd/kaas/cli"
+	"kaas/registry/check"
 )
 
 func schemasCommand() *cobra.Command {
@@ -22,7 +23,7 @@ commands ask the broker for its own registry, and log in there as they do to Kaf
 question needs DescribeConfigs on the cluster. With schema.registry.url, no broker is needed.`
 	f := addClientFlags(cmd)
 	cmd.AddCommand(listSchemasCommand(f), showSchemaCommand(f), registerSchemaCommand(f),
-		deleteSchemasCommand(f), checkSchemasCommand(f))
+		deleteSchemasCommand(f), compatibilityCommand(f), checkSchemasCommand(f))
 	return cmd
 }
 
@@ -44,11 +45,9 @@ func listSchemasCommand(f *clientFlags) *cobra.Command {
 	var deleted bool
 	cmd := &cobra.Command{
 		Use: "list [SUBJECT...]", Short: "List the subjects, or the versions of some",
-		Example: "  kaas schemas list\n  kaas schemas list orders-value --deleted",
+		Example: "  kaas schemas list\n  kaas schemas list orders-value --deleted\n  kaas schemas list -o yaml > schemas.yaml",
+		Args:    someSubjects,
 		RunE: func(cmd *cobra.Command, subjects []string) error {
-			if slices.Contains(subjects, "") {
-				return someNames("subject")(cmd, subjects)
-			}
 			return f.schemas(cmd, func(ctx context.Context, s *cli.SchemaSession) error {
 				if len(subjects) == 0 {
 					return s.ListSubjects(ctx, deleted)
@@ -58,7 +57,17 @@ func listSchemasCommand(f *clientFlags) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&deleted, "deleted", false, "also list what is soft-deleted")
-	return cmd
+	return f.withManifests(cmd, func(cmd *cobra.Command, subjects []string) error {
+		return f.schemas(cmd, func(ctx context.Context, s *cli.SchemaSession) error { return s.ExportSchemas(ctx, subjects, 0) })
+	}, "deleted")
+}
+
+// someSubjects accepts any number of subjects. An unset shell variable must not stand for all of them.
+func someSubjects(cmd *cobra.Command, subjects []string) error {
+	if slices.Contains(subjects, "") {
+		return someNames("subject")(cmd, subjects)
+	}
+	return nil
 }
 
 func showSchemaCommand(f *clientFlags) *cobra.Command {
@@ -90,6 +99,59 @@ Schema are indented. -o json prints the stored text with its id, version and ref
 	cmd.Flags().IntVar(&at.ID, "id", 0, "show the schema with this `id`; a subject then selects its context")
 	cmd.Flags().BoolVar(&at.Deleted, "deleted", false, "also find a version that is soft-deleted")
 	cmd.MarkFlagsMutuallyExclusive("version", "id")
+	return f.withManifests(cmd, func(cmd *cobra.Command, subjects []string) error {
+		err := cmp.Or(checkSchemaNumber(cmd, "version", at.Version), checkSchemaNumber(cmd, "id", at.ID))
+		if err != nil {
+			return err
+		}
+		return f.schemas(cmd, func(ctx context.Context, s *cli.SchemaSession) error {
+			return s.ExportSchemas(ctx, subjects, at.Version)
+		})
+	}, "id", "deleted")
+}
+
+func compatibilityCommand(f *clientFlags) *cobra.Command {
+	var wanted string
+	var unset bool
+	cmd := &cobra.Command{
+		Use: "compatibility [SUBJECT]", Short: "Show or set the compatibility level of a subject, or the global one",
+		Long: `Show or set the compatibility level of a subject, or without a subject the global one. A subject
+without a level of its own inherits the global one. If its KafkaSchema has spec.compatibility,
+change the level there, because the broker restores it.`,
+		Example: "  kaas schemas compatibility\n  kaas schemas compatibility orders-value --set FULL\n" +
+			"  kaas schemas compatibility orders-value --unset",
+		Args: cobra.MatchAll(someSubjects, func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return fmt.Errorf("%s takes one subject; give a level with --set", cmd.CommandPath())
+			}
+			return nil
+		}),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			subject, set := cmp.Or(args...), cmd.Flags().Changed("set")
+			level, err := check.ParseLevel(wanted)
+			if set && err != nil {
+				return fmt.Errorf("--set: %w", err)
+			}
+			return f.schemas(cmd, func(ctx context.Context, s *cli.SchemaSession) error {
+				switch {
+				case set:
+					return s.SetCompatibility(ctx, subject, level)
+				case unset:
+					return s.UnsetCompatibility(ctx, subject)
+				}
+				return s.ShowCompatibility(ctx, subject)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&wanted, "set", "", "set this `level`: NONE, or BACKWARD, FORWARD or FULL, each also with _TRANSITIVE")
+	cmd.Flags().BoolVar(&unset, "unset", false, "remove the level, so that the global or the default one applies")
+	cmd.MarkFlagsMutuallyExclusive("set", "unset")
+	var levels []string
+	for _, level := range check.Levels() {
+		levels = append(levels, string(level))
+	}
+	completeFlag(cmd, "set", oneOf(levels...))
 	return cmd
 }
 

@@ -15,13 +15,15 @@ func topicsCommand() *cobra.Command {
 	topics := f.complete((*cli.Session).TopicNames)
 	var internal, allConfigs bool
 	var created, altered cli.TopicSpec
+	export := f.admin(func(ctx context.Context, s *cli.Session, names []string) error { return s.ExportTopics(ctx, names) })
 
 	list := &cobra.Command{
 		Use: "list", Short: "List topics with their sizes", Args: cobra.NoArgs,
-		Example: "  kaas topics list\n  kaas topics list -o json | jq -r '.[].name'",
+		Example: "  kaas topics list\n  kaas topics list -o json | jq -r '.[].name'\n  kaas topics list -o yaml > topics.yaml",
 		RunE:    f.admin(func(ctx context.Context, s *cli.Session, _ []string) error { return s.ListTopics(ctx, internal) }),
 	}
 	list.Flags().BoolVar(&internal, "internal", false, "include internal topics")
+	f.withManifests(list, export, "internal")
 
 	describe := &cobra.Command{
 		Use: "describe TOPIC...", Short: "Show the partitions, offsets and configs of topics", Args: someNames("topic"), ValidArgsFunction: topics,
@@ -31,6 +33,7 @@ func topicsCommand() *cobra.Command {
 		}),
 	}
 	describe.Flags().BoolVar(&allConfigs, "all-configs", false, "include the configs that the topic does not set itself")
+	f.withManifests(describe, export, "all-configs")
 
 	create := &cobra.Command{
 		Use: "create TOPIC...", Short: "Create topics", Args: someNames("topic"), ValidArgsFunction: cobra.NoFileCompletions,

@@ -132,33 +132,42 @@ type Quota struct {
 	Name, Details string
 }
 
-// AddQuotas puts the quotas of a named user into its KafkaUser, and returns the others.
-func (p *Plan) AddQuotas(quotas map[QuotaEntity]map[string]float64) []Quota {
-	userFields := map[string]string{
+// UserQuotas returns the quotas of one user as spec.quotas.
+func UserQuotas(rates map[string]float64) map[string]any {
+	fields := map[string]string{
 		quota.ProducerByteRate: "producerMaxByteRatePerBroker", quota.ConsumerByteRate: "consumerMaxByteRatePerBroker",
 		quota.RequestPercentage: "requestPercentage", quota.ControllerMutationRate: "controllerMutationRate",
 	}
+	spec := map[string]any{}
+	for key, rate := range rates {
+		spec[cmp.Or(fields[key], key)] = specRate(rate)
+	}
+	return spec
+}
+
+func specRate(rate float64) any {
+	if rate == math.Trunc(rate) && rate < 1<<53 {
+		return int64(rate) // without an exponent
+	}
+	return rate
+}
+
+// AddQuotas puts the quotas of a named user into its KafkaUser, and returns the others.
+func (p *Plan) AddQuotas(quotas map[QuotaEntity]map[string]float64) []Quota {
 	var others []Quota
 	owners := slices.SortedFunc(maps.Keys(quotas), func(a, b QuotaEntity) int { return cmp.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 	for _, owner := range owners {
-		ofUser := owner.User.Name != "" && owner == QuotaEntity{User: owner.User}
+		if owner.User.Name != "" && owner == (QuotaEntity{User: owner.User}) {
+			p.User(owner.User.Name).Spec.Quotas = UserQuotas(quotas[owner])
+			continue
+		}
 		spec, values := map[string]any{}, map[string]string{}
 		var details []string
 		for _, key := range slices.Sorted(maps.Keys(quotas[owner])) {
 			rate := quotas[owner][key]
 			values[key] = strconv.FormatFloat(rate, 'f', -1, 64)
 			details = append(details, fmt.Sprintf("%s=%q", key, values[key]))
-			if ofUser {
-				key = cmp.Or(userFields[key], key)
-			}
-			spec[key] = rate
-			if rate == math.Trunc(rate) && rate < 1<<53 {
-				spec[key] = int64(rate) // without an exponent
-			}
-		}
-		if ofUser {
-			p.User(owner.User.Name).Spec.Quotas = spec
-			continue
+			spec[key] = specRate(rate)
 		}
 		name, err := quotaName(owner)
 		if err == nil {

@@ -122,17 +122,25 @@ func (a ACLs) selects(b acl, resources []acl) bool {
 	})
 }
 
-func (s *Session) printACLs(list []acl, failed failures) error {
+func sortACLs(list []acl) {
 	slices.SortFunc(list, func(a, b acl) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.ResourceType, b.ResourceType), cmp.Compare(a.ResourceName, b.ResourceName),
 			cmp.Compare(a.PatternType, b.PatternType), cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Host, b.Host))
 	})
+}
+
+func aclTable(list []acl) table {
 	rows := table{heading: "PRINCIPAL PERMISSION OPERATION RESOURCE NAME PATTERN HOST"}
 	for _, a := range list {
 		rows.add(a.Principal, a.Permission, a.Operation, a.ResourceType, a.ResourceName, a.PatternType, a.Host)
 	}
+	return rows
+}
+
+func (s *Session) printACLs(list []acl, failed failures) error {
+	sortACLs(list)
 	if len(list) > 0 || len(failed) == 0 || s.JSON {
-		failed.add(s.print(orEmpty(list), rows))
+		failed.add(s.print(orEmpty(list), aclTable(list)))
 	}
 	return failed.err()
 }

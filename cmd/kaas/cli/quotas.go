@@ -66,13 +66,17 @@ func (s *Session) ListQuotas(ctx context.Context, filter QuotaEntity) error {
 	if err != nil {
 		return err
 	}
+	return s.print(list, quotaTable(list))
+}
+
+func quotaTable(list []quotaDescription) table {
 	rows := table{heading: "ENTITY QUOTA VALUE"}
 	for _, q := range list {
 		for _, key := range slices.Sorted(maps.Keys(q.Values)) {
 			rows.add(q.Entity.String(), key, strconv.FormatFloat(q.Values[key], 'f', -1, 64))
 		}
 	}
-	return s.print(list, rows)
+	return rows
 }
 
 // SetQuotas takes settings as key=number, and keeps the entity's other quotas.

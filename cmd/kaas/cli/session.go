@@ -59,6 +59,8 @@ type Session struct {
 	client        *kgo.Client
 	admin         *kadm.Client
 	connections   *connectionWatch
+	// namesBroker is false if Bootstrap is only the default.
+	namesBroker bool
 	// promoting has the brokers look at all of their source while they are asked for reports.
 	promoting bool
 	// answeringSeed counts the failures that made askAnyBroker turn to the next of seeds.
@@ -139,12 +141,14 @@ func configure(o Options) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
+	namesBroker := o.Bootstrap != "" || config.Bootstrap != ""
 	o.Bootstrap = cmp.Or(o.Bootstrap, config.Bootstrap, DefaultBootstrap)
 	seeds, err := config.Seeds(o.Bootstrap)
 	if err != nil {
 		return nil, err
 	}
 	s := &Session{Options: o, protocol: config.Protocol, config: config, seeds: seeds, connections: &connectionWatch{}}
+	s.namesBroker = namesBroker
 	s.warn(config.Warnings)
 	return s, nil
 }

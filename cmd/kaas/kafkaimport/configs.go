@@ -2,7 +2,6 @@ package kafkaimport
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kaas/cmd/kaas/foreignconfig"
 	"kaas/cmd/kaas/kafkaimport/kraft"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -49,14 +49,6 @@ func (p *plan) accepted(owner string, values map[string]string, check func(key, 
 	return kept, nil
 }
 
-func specConfig(values map[string]string) map[string]any {
-	spec := make(map[string]any, len(values))
-	for key, value := range values {
-		spec[key] = value
-	}
-	return spec
-}
-
 func (p *plan) addBrokerConfigs() error {
 	cluster, err := p.dynamicValues("all brokers", "", config.ForCluster)
 	if err != nil {
@@ -75,7 +67,7 @@ func (p *plan) addBrokerConfigs() error {
 			continue
 		}
 		resource := meta.NewKafkaBrokerConfig([]*int32{nil, &p.NodeID}[i])
-		resource.Spec.Config = specConfig(values)
+		resource.Spec.Config = foreignconfig.Spec(values)
 		if err := p.add(resource, resource.Metadata.Name, describeValues(values)); err != nil {
 			return err
 		}
@@ -84,16 +76,8 @@ func (p *plan) addBrokerConfigs() error {
 }
 
 func (p *plan) dynamicValues(owner, name string, layer config.Layer) (map[string]string, error) {
-	return p.accepted(owner, p.image.Configs[kraft.ConfigResource{Type: kraft.BrokerConfig, Name: name}], func(key, value string) error {
-		// These only work together, and their passwords must not reach a manifest or a message.
-		if config.IsListenerKey(key) || meta.IsCredentialKey(key) {
-			return errors.New("set it in server.properties before you start kaas")
-		}
-		if key == "log.cleaner.min.compaction.lag.ms" || key == "log.cleaner.max.compaction.lag.ms" {
-			return config.BrokerKey(key).Validate(value) // SetDynamic checks them as a pair
-		}
-		return p.config.CheckDynamic(layer, map[string]string{key: value})
-	})
+	values := p.image.Configs[kraft.ConfigResource{Type: kraft.BrokerConfig, Name: name}]
+	return p.accepted(owner, values, foreignconfig.BrokerCheck(p.config, layer))
 }
 
 // keepRetention adds to the values for all brokers what keeps a start with another
@@ -149,7 +133,7 @@ func (p *plan) addTopics() error {
 		if meta.IsInternalTopicName(topic.Name) {
 			resource.Metadata.Labels = map[string]string{meta.InternalLabel: "true"}
 		}
-		resource.Spec.Partitions, resource.Spec.Config = &count, specConfig(values)
+		resource.Spec.Partitions, resource.Spec.Config = &count, foreignconfig.Spec(values)
 		resource.Status = meta.KafkaTopicStatus{TopicID: id, TopicName: topic.Name, PartitionCount: count, Config: values}
 		if err := p.add(resource, topic.Name, fmt.Sprintf("id=%s partitions=%d %s", id, count, describeValues(values))); err != nil {
 			return err
@@ -223,23 +207,15 @@ func (p *plan) addNamedConfigs() error {
 		default:
 			return fmt.Errorf("the metadata has a configuration of the unknown resource type %d", owner.Type)
 		}
-		values := p.image.Configs[owner]
-		if keys.Check(p.config, values) != nil {
-			kept := map[string]string{}
-			for _, key := range slices.Sorted(maps.Keys(values)) {
-				kept[key] = values[key]
-				if err := keys.Check(p.config, kept); err != nil {
-					delete(kept, key)
-					p.warn("%s %q: %q is left out: %v", kind, owner.Name, key, err)
-				}
-			}
-			values = kept
+		values, leftOut := foreignconfig.FilterNamed(p.config, keys, p.image.Configs[owner])
+		for _, why := range leftOut {
+			p.warn("%s %q: %s", kind, owner.Name, why)
 		}
 		if len(values) == 0 {
 			continue
 		}
 		resource := meta.NewKafkaConfig(kind, owner.Name)
-		resource.Spec.Config = specConfig(values)
+		resource.Spec.Config = foreignconfig.Spec(values)
 		if err := p.add(resource, owner.Name, describeValues(values)); err != nil {
 			return err
 		}
