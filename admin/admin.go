@@ -13,6 +13,7 @@ import (
 	"kaas/auth"
 	"kaas/auth/quota"
 	"kaas/broker/errcode"
+	"kaas/broker/traffic"
 	"kaas/codec"
 	"kaas/internal/budget"
 	"kaas/internal/clock"
@@ -62,6 +63,8 @@ type Options struct {
 	// CheckCreation refuses a new topic whose name has data on disk (broker.Broker.CheckCreation).
 	// nil refuses nothing.
 	CheckCreation func(name string, automatic bool) error
+	// Clients lists this broker's clients (broker.Broker.ClientsPage); nil: not served.
+	Clients func(traffic.Query, traffic.Viewer) traffic.Result
 	// MirrorReport is what the broker key mirror.status shows; nil: not served.
 	MirrorReport func() *report.Report
 	// MirrorFresh is called for a request that also names report.FreshKey. It may be nil.

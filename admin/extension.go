@@ -19,7 +19,9 @@ type extensionCall struct {
 }
 
 // readingCalls come in DescribeConfigs. A call may be made again if its answer has to wait for memory.
-var readingCalls = []extensionCall{}
+var readingCalls = []extensionCall{
+	{extension.ListClients, (*Admin).listClients},
+}
 
 // writingCalls come in IncrementalAlterConfigs. Their handlers reserve the memory of the answer
 // before they change anything.

@@ -104,10 +104,11 @@ func (b *Broker) apiVersions(r *codec.Request) {
 			}
 		}
 	} else {
-		r.API.CountError(kerr.UnsupportedVersion.Code)
+		r.CountError(kerr.UnsupportedVersion.Code)
 	}
 	reply := r.NewReply(len(body))
 	reply.B = append(reply.B, body...)
+	r.Replied(len(reply.B))
 	r.Sink.Bytes(reply)
 	r.Sink.Done()
 	r.Finish()
@@ -131,5 +132,8 @@ func (b *Broker) identify(r *codec.Request) error {
 	}
 	r.Session.ClientSoftwareName = request.ClientSoftwareName
 	r.Session.ClientSoftwareVersion = request.ClientSoftwareVersion
+	if c, ok := r.Session.Context.(*connection); ok {
+		c.meter.SetSoftware(request.ClientSoftwareName, request.ClientSoftwareVersion)
+	}
 	return nil
 }

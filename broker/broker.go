@@ -15,6 +15,7 @@ import (
 	"kaas/auth/sasl"
 	"kaas/broker/coordinators"
 	"kaas/broker/lag"
+	"kaas/broker/meter"
 	"kaas/broker/observer"
 	"kaas/broker/served"
 	"kaas/broker/sharefetch"
@@ -126,6 +127,7 @@ type Broker struct {
 	catalog  served.Catalog
 	observer *observer.Observer
 	dispatch dispatcher
+	meters   *meter.Registry
 
 	// firstUse makes topics for clients that name them.
 	firstUse autoCreator
@@ -158,6 +160,7 @@ func New(o Options) (*Broker, error) {
 		Resources: o.Resources, Cluster: o.Cluster, Pool: o.Pool, DataPool: o.DataPool, Metrics: o.Metrics, Logger: o.Logger, Clock: time.Now,
 	}
 	b.memory = *o.Memory
+	b.meters = meter.NewRegistry(o.Config.NodeID, b.memory.Connections)
 	b.schemaOwner, b.schemas = o.SchemaOwner, o.Schemas
 	b.certificateUser = o.CertificateUser
 	b.users = o.Users

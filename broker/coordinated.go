@@ -55,6 +55,7 @@ func (b *Broker) RegisterMetrics(r *obs.Registry) {
 	b.coordinators.Metrics(r)
 	r.Collect(b.observer.Collect)
 	r.Collect((&trafficTotals{broker: b}).collect)
+	r.Collect(b.meters.Collect)
 	r.Collect(b.collectLag)
 	r.Collect(b.collectErrors)
 	r.Collect(b.collectInvalidRecords)

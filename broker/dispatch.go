@@ -13,11 +13,13 @@ import (
 	"kaas/auth/quota"
 	"kaas/auth/sasl"
 	"kaas/broker/fetchreply"
+	"kaas/broker/meter"
 	"kaas/broker/observer"
 	"kaas/broker/purgatory"
 	"kaas/broker/sharefetch"
 	"kaas/codec"
 	"kaas/internal/bufpool"
+	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/internal/limits"
 	"kaas/internal/perloop"
@@ -39,6 +41,7 @@ type connection struct {
 	sasl *sasl.Session
 	// receivedAt is when the frames came that OnFrame is called with now; zero: not asked yet.
 	receivedAt time.Time
+	receivedMs int64 // the same as clock.MonotonicMillis
 	// wakes may be deferred from OnFrame to OnFramesEnd.
 	wakes        deferredWakes
 	inFrame      bool
@@ -54,6 +57,7 @@ type connection struct {
 	codec.Session
 
 	conn     *netio.Conn
+	meter    meter.Connection
 	observer *observer.Observer
 	// fetches are those that are parked; they end with the connection.
 	fetches purgatory.ConnectionList
@@ -105,8 +109,11 @@ func (b *Broker) OnOpen(c *netio.Conn) {
 	}}
 	state.Session.Context = state
 	c.Context = state
+	now := time.Now()
+	b.meters.Open(&state.meter, state.Listener, state.RemoteHost, now)
 	b.beginLogin(state)
 	if !state.sasl.Pending() {
+		state.meter.LogIn(state.Principal, now)
 		b.admitPrincipal(state)
 		b.enterQuotas(state)
 	}
@@ -122,6 +129,7 @@ func (b *Broker) OnClose(c *netio.Conn, err error) {
 		return
 	}
 	state.fetches.Close()
+	state.meter.Close(time.Now())
 	state.closed.Store(true)
 	b.dispatch.readers.forget(state)
 	b.shares.Disconnect(state.ID, &state.shareState)
@@ -142,8 +150,10 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 	state := c.Context.(*connection)
 	if state.receivedAt.IsZero() {
 		state.receivedAt = time.Now() // once for all that came at once
+		state.receivedMs = clock.MonotonicMillis(state.receivedAt)
 	}
 	receivedAt := state.receivedAt
+	state.meter.Request(state.receivedMs, frameLengthBytes+len(frame.B))
 	state.inFrame = true
 	defer func() {
 		state.inFrame = false
@@ -168,6 +178,7 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 		b.refused("malformed")
 		return err
 	}
+	state.meter.Identify(header.ClientID)
 	if state.givenUp(header.Key) {
 		frame.Release()
 		return nil
@@ -238,7 +249,7 @@ func handlePooled(request *codec.Request) {
 // leaves at once and tells the throttle time; the connection is muted for as long
 // (KIP-219), so what waits is with the client and in the socket, not here.
 func (b *Broker) enterQuotas(c *connection) {
-	c.quota.Enter(b.Quotas, strings.TrimPrefix(c.Principal, auth.UserPrefix), c.conn, b.Throttled)
+	c.quota.Enter(b.Quotas, strings.TrimPrefix(c.Principal, auth.UserPrefix), (*quotaMuter)(c), b.Throttled)
 }
 
 // offLoopWhenLarge runs a handler of requests that only read on the worker pool
@@ -292,7 +303,10 @@ func (b *Broker) refuse(request *codec.Request, bound string) {
 
 // RequestEnded implements codec.Observer: it runs on whatever goroutine ended
 // the request.
-func (b *Broker) RequestEnded(request *codec.Request, _ int) {
+func (b *Broker) RequestEnded(request *codec.Request, replyBytes int) {
+	if c, ok := request.Session.Context.(*connection); ok {
+		c.meter.Response(c.coarseMillis(), max(replyBytes, 0), request.ErrorCount())
+	}
 	b.dispatch.inFlight.Get(request.Loop).Add(-1)
 	if b.Metrics != nil {
 		b.Metrics.RequestEnded(request.Loop, request.API, request.FrameBytes(), time.Since(request.ReceivedAt))

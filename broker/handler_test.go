@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/broker/meter"
 	"kaas/codec"
 	"kaas/internal/bufpool"
 	"kaas/meta"
@@ -69,6 +70,7 @@ func newImageBroker(t testing.TB, topics ...*meta.Topic) *Broker {
 	cfg.NodeID = 1
 	self := meta.BrokerInfo{ID: 1, Endpoints: map[string]meta.Endpoint{"PLAINTEXT": {}, "OUTSIDE": {Host: "broker.example", Port: 30092}}}
 	b := &Broker{Images: &meta.Images{}, Config: &cfg, Authorizer: auth.AllowAll{}, Pool: goPool{}, Logger: slog.New(slog.DiscardHandler), Clock: time.Now}
+	b.meters = meter.NewRegistry(cfg.NodeID, nil)
 	b.dispatch.answers = b.newAnswerBudget()
 	b.firstUse.Config, b.firstUse.Clock, b.firstUse.Logger = b.Config, b.Clock, b.Logger
 	b.catalog.Init(b.Images)

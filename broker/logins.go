@@ -76,6 +76,7 @@ func (b *Broker) loginStep(state *connection, message []byte, now time.Time, rep
 		case result.Refusal != nil:
 			b.logRejection(state.RemoteHost, state.Listener, software, result.Refusal)
 		case result.Done:
+			state.meter.LogIn(result.Principal, time.Now())
 			state.conn.LimitRequest(0) // before the client can know that it may send more
 		}
 		reply(result)

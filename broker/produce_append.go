@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/codec/batch"
 	"kaas/logstore"
 )
 
@@ -84,6 +85,8 @@ func (o *produceOperation) appendBatch(p *producePartition) appendOutcome {
 	if !result.Duplicate {
 		p.state.BytesIn.Add(int64(len(p.batch)))
 		p.state.RecordsIn.Add(result.LastOffset - result.BaseOffset + 1)
+		// Only an appended batch is traced, so a refused one cannot claim another's producer id.
+		o.connection.meter.Wrote(&p.state.TopicID, p.state.TopicName, len(p.batch), batch.View(p.batch).ProducerID())
 	}
 	o.releaseBatch(p)
 	p.baseOffset, p.logAppendTimeMs, p.logStartOffset = result.BaseOffset, result.LogAppendTimeMs, result.LogStartOffset

@@ -47,7 +47,7 @@ func (o *produceOperation) settleCommits() (redirected bool) {
 			p.appendFailed(o.broker, p.commitError)
 		}
 		if p.code != 0 {
-			o.request.API.CountError(p.code)
+			o.request.CountError(p.code)
 			redirected = redirected || p.code == kerr.NotLeaderForPartition.Code
 		}
 	}

@@ -90,7 +90,7 @@ type answerSize struct {
 	// editMessage, if set, may replace each ErrorMessage before it is measured.
 	editMessage func(message *string) *string
 	// countFor, if set, counts each ErrorCode. That saves a second walk over the response.
-	countFor *API
+	countFor *Request
 }
 
 // measure adds a kmsg struct, a pointer to one or a slice of them. It stops early when the size is

@@ -10,12 +10,19 @@ import (
 type errorCounts [192]atomic.Int64
 
 // CountError counts an error code in a response. Respond does so itself, so only handlers that encode by
-// hand call it. It ignores NONE, and does nothing for an API that is not in a Registry.
-func (a *API) CountError(code int16) {
-	if a != nil && a.errors != nil && code != 0 && code >= -1 && int(code)+1 < len(a.errors) {
+// hand call it. It ignores NONE.
+func (r *Request) CountError(code int16) {
+	if r == nil || code == 0 {
+		return
+	}
+	r.errorCount++
+	if a := r.API; a != nil && a.errors != nil && code >= -1 && int(code)+1 < len(a.errors) {
 		a.errors[code+1].Add(1)
 	}
 }
+
+// ErrorCount is for the Observer: the error codes in the response, and one if the request has failed.
+func (r *Request) ErrorCount() int { return r.errorCount }
 
 // ErrorCounts yields the error codes that have been counted, in ascending order, with their counts.
 func (a *API) ErrorCounts() iter.Seq2[int16, int64] {

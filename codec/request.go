@@ -84,6 +84,7 @@ type Request struct {
 	frameBytes int
 	open       bool // not finished
 	replyBytes int
+	errorCount int
 }
 
 var requestPool = sync.Pool{New: func() any { return &Request{life: new(atomic.Uint64)} }}
@@ -234,7 +235,7 @@ func (r *Request) RespondVersion(response kmsg.Response, version int16) {
 		return
 	}
 	response.SetVersion(version)
-	size := answerSize{editMessage: cutMessage, countFor: r.API}
+	size := answerSize{editMessage: cutMessage, countFor: r}
 	if r.answer.refusal != nil {
 		size.editMessage = explain(r.answer.refusal)
 	}
@@ -325,6 +326,7 @@ func (r *Request) Fail(err error) {
 }
 
 func (r *Request) closeConn(err error) {
+	r.errorCount++
 	r.Sink.CloseConn(&FailedError{err})
 	r.Finish()
 }

@@ -128,6 +128,9 @@ var errStalled = errors.New("the client has not read its responses for longer th
 // ID is unique in the life of the server, from 1.
 func (c *Conn) ID() uint64 { return c.id }
 
+// CoarseMillis is clock.MonotonicMillis of some seconds ago at most, without a clock call. Any goroutine.
+func (c *Conn) CoarseMillis() int64 { return c.server.nowMs.Load() }
+
 // InFlight is the number of requests whose responses are not yet sent. Owner only.
 func (c *Conn) InFlight() int { return c.inFlight }
 

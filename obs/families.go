@@ -78,6 +78,10 @@ var Families = []Family{
 	{"kaas_operator_leader", KindGauge, nil, "1 while this operator holds the Lease, otherwise 0. Only the operator reports it.", ""},
 	{"kaas_operator_events_total", KindCounter, []string{"result"}, "Kubernetes Events that were written, dropped because there were too many, or failed. Only the operator reports it.", ""},
 
+	{"kaas_user_received_bytes_total", KindCounter, []string{"user"}, "Bytes of a user's requests. Up to 1,000 users have series, until two hours after their last connection. The empty name has the others, and connections that never logged in.", "kafka.server:type=Produce,user=* byte-rate"},
+	{"kaas_user_sent_bytes_total", KindCounter, []string{"user"}, "Bytes of the responses to a user.", "kafka.server:type=Fetch,user=* byte-rate"},
+	{"kaas_user_throttled_seconds_total", KindCounter, []string{"user"}, "Time for which quotas paused a user's connections, summed over the connections.", "kafka.server:type=Produce,user=* throttle-time"},
+
 	{"kaas_topics", KindGauge, nil, "Topics with data on this broker, including internal topics.", "kafka.controller:type=KafkaController,name=GlobalTopicCount"},
 	{"kaas_topic_partitions", KindGauge, []string{"topic"}, "Partitions of a topic. Only the first 1,000 topics by name have per-topic series.", ""},
 	{"kaas_topic_records_total", KindCounter, []string{"topic"}, "Sum of the log end offsets of a topic. Its rate is records per second.", "kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec"},

@@ -8,6 +8,7 @@ import (
 	"kaas/admin"
 	"kaas/admin/policy"
 	"kaas/broker"
+	"kaas/broker/traffic"
 	"kaas/codec"
 	"kaas/meta"
 )
@@ -68,6 +69,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil, Configs: s.configs,
 		BrokerSecurity: s.security, Cluster: s.adminCluster(), MirrorReport: s.mirrorReport,
 		MirrorPath: s.mirror.Path, MirrorTopicID: s.mirrorTopicID, MirrorFresh: s.mirror.AskFresh,
+		Clients: func(q traffic.Query, v traffic.Viewer) traffic.Result { return s.broker.ClientsPage(q, v) },
 	})
 	dataPool := admin.NewPool(dataPoolWorkers, dataPoolQueue, s.logger)
 	poolMetrics(s.registry, "admin", int(s.config.AdminWorkers), s.admin.Pool())

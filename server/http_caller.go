@@ -13,6 +13,7 @@ import (
 	"kaas/auth"
 	"kaas/auth/oauth"
 	"kaas/auth/sasl"
+	"kaas/broker/traffic"
 	"kaas/codec"
 	"kaas/console"
 	"kaas/obs"
@@ -149,6 +150,11 @@ func (c httpCaller) describer() describer {
 		return nil
 	}
 	return func(resource auth.ResourceType, name string) bool {
+		if resource == auth.ResourceUser { // as in the list of clients
+			viewer := traffic.Viewer{Principal: c.Principal}
+			isOwn := c.authorizer != nil && name != "" && viewer.Sees(auth.UserPrefix+name)
+			return isOwn || c.may(auth.OperationDescribe, auth.ResourceCluster, auth.ClusterName)
+		}
 		return c.may(auth.OperationDescribe, resource, name)
 	}
 }

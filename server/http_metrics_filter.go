@@ -24,6 +24,7 @@ var namingLabels = map[string]auth.ResourceType{
 	"group":            auth.ResourceGroup,
 	"group_id":         auth.ResourceGroup,
 	"transactional_id": auth.ResourceTransactionalID,
+	"user":             auth.ResourceUser, // see httpCaller.describer
 
 	// Clients choose these freely, and they have no ACLs of their own.
 	"attributes":         auth.ResourceCluster,
@@ -66,8 +67,8 @@ func (mayDescribe describer) seesLabel(label, quoted string) bool {
 		return slices.Contains(openLabels, label)
 	case resource == auth.ResourceCluster:
 		return mayDescribe(resource, auth.ClusterName)
-	case quoted == `""` && label != "group":
-		return true // a client's series without one; only a group's id can be empty
+	case quoted == `""` && label != "group" && label != "user":
+		return true // a client's series without one; only a group's id and a user can be empty
 	}
 	name, err := strconv.Unquote(quoted)
 	if err == nil && strings.HasPrefix(name, `"`) && strings.Contains(name, `\`) {

@@ -18,6 +18,7 @@ type Result struct {
 	// Done says that the connection is authenticated, for LifetimeMs. 0 is for ever.
 	Done       bool
 	LifetimeMs int64
+	Principal  string
 	// Err says that it never will be. Tell the client Message, and close the connection.
 	Err     error
 	Message string
@@ -28,9 +29,8 @@ type Result struct {
 // verdict is an outcome with what it means for the session.
 type verdict struct {
 	Result
-	principal string
-	expires   time.Time
-	next      exchange
+	expires time.Time
+	next    exchange
 }
 
 // Step takes a message and calls respond once: before it returns, or on another goroutine if a
@@ -90,7 +90,7 @@ func (s *Session) settle() (done bool) {
 	case v.Err != nil:
 		s.phase, s.exchange = failed, nil
 	case v.Done:
-		s.phase, s.exchange, s.principal, s.expires = authenticated, nil, v.principal, v.expires
+		s.phase, s.exchange, s.principal, s.expires = authenticated, nil, v.Principal, v.expires
 	case v.next != nil:
 		s.phase, s.exchange = exchanging, v.next
 	}
@@ -133,7 +133,7 @@ func (s *Session) judge() func(outcome, time.Time) *verdict {
 				return &verdict{Result: Result{Err: err, Message: "Authentication failed: " + err.Error()}}
 			}
 		}
-		v := &verdict{Result: Result{Answer: o.answer, Done: o.user != ""}, principal: principal, next: o.next}
+		v := &verdict{Result: Result{Answer: o.answer, Done: o.user != "", Principal: principal}, next: o.next}
 		if refused, ok := o.next.(refusedToken); ok {
 			v.Refusal = refused.cause
 		}

@@ -147,7 +147,7 @@ func (o *operation) encodePartition(p *item, isFetch bool) (redirected bool) {
 // encodeError writes an error code and its message, which is null if it is empty.
 func (o *operation) encodeError(code int16, message string) {
 	if code != 0 {
-		o.request.API.CountError(code)
+		o.request.CountError(code)
 	}
 	w := &o.reply
 	w.Int16(code)
@@ -160,7 +160,7 @@ func (o *operation) encodeError(code int16, message string) {
 
 func (o *operation) encodeRecords(p *item) {
 	if p.slice.Len > 0 {
-		p.partition.BytesOut.Add(int64(p.slice.Len))
+		o.conn.CountRead(p.partition, p.slice.Len)
 	}
 	w := &o.reply
 	w.Records(&p.slice, p.copied)

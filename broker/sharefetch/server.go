@@ -96,6 +96,8 @@ type Conn interface {
 	FollowsEarlyAck(*codec.Request) bool
 	// Continue runs the next step of a request on the event loop. A lone one may run at once instead.
 	Continue(step *delay.Job, lone bool)
+	// CountRead counts the bytes of a partition's batches in a response.
+	CountRead(p *served.Partition, bytes int)
 	// CopyMemory is for records from a network volume.
 	CopyMemory() *fetchreply.CopyMemory
 	// ShareState returns the same ConnState at every call.

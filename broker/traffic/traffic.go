@@ -4,13 +4,18 @@ package traffic
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"slices"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/extension"
+	"kaas/internal/limits"
 )
 
 // Query is the question of extension.ListClients.
@@ -125,7 +130,19 @@ type Viewer struct {
 
 // Sees reports whether the viewer may see the clients of a principal.
 func (v Viewer) Sees(principal string) bool {
-	return v.All || principal != "" && principal == v.Principal
+	return v.All || principal != "" && principal == ShownPrincipal(v.Principal)
+}
+
+// ShownPrincipal returns a principal as an Identity has it. One that is too long or not UTF-8 ends
+// with a mark and its hash. So does one that has the mark, so that no two look the same.
+func ShownPrincipal(principal string) string {
+	const mark = "…"
+	if len(principal) <= limits.ClientPrincipalBytes && utf8.ValidString(principal) && !strings.Contains(principal, mark) {
+		return principal
+	}
+	start := principal[:min(len(principal), limits.ClientPrincipalBytes)]
+	hash := sha256.Sum256([]byte(principal))
+	return strings.ToValidUTF8(start, "?") + mark + hex.EncodeToString(hash[:16])
 }
 
 // Filter removes what the viewer may not see, in place.
