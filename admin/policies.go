@@ -2,11 +2,10 @@ package admin
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/admin/policy"
 	"kaas/codec"
 	"kaas/meta"
 )
@@ -55,9 +54,8 @@ func (a *Admin) vetCreation(r *codec.Request, validateOnly bool, resource *meta.
 	if err != nil {
 		return fail(kerr.InvalidConfig, "%s", err)
 	}
-	return a.vet(a.Policies.CreateTopic, r, validateOnly, &resource.Metadata, map[string]any{
-		"topic": resource.KafkaName(), "partitions": int64(*resource.Spec.Partitions), "replicationFactor": int64(replication), "configs": overrides,
-	})
+	return a.vet(a.Policies.CreateTopic, r, validateOnly, &resource.Metadata,
+		policy.Creation(resource.KafkaName(), *resource.Spec.Partitions, replication, overrides))
 }
 
 // CheckCreationPolicy asks create.topic.policy about a topic that this client brings back from the trash.
@@ -76,7 +74,7 @@ func (a *Admin) vetConfigs(r *codec.Request, validateOnly bool, metadata *meta.O
 	if topic == "" {
 		resourceType, name = "broker", broker
 	}
-	return a.vetChange(r, validateOnly, metadata, map[string]any{"resourceType": resourceType, "topic": topic, "broker": broker, "name": name}, change, effective)
+	return a.vetChange(r, validateOnly, metadata, resourceType, name, change, effective)
 }
 
 // vetNamed is vetConfigs for groups and client metrics: resourceType says which, and
@@ -86,23 +84,14 @@ func (a *Admin) vetNamed(r *codec.Request, k *namedKind, validateOnly bool, meta
 	if k.kind == meta.KindClientMetrics {
 		resourceType = "client_metrics"
 	}
-	return a.vetChange(r, validateOnly, metadata, map[string]any{"resourceType": resourceType, "topic": "", "broker": "", "name": name}, valueChange(have, want), want)
+	return a.vetChange(r, validateOnly, metadata, resourceType, name, valueChange(have, want), want)
 }
 
-func (a *Admin) vetChange(r *codec.Request, validateOnly bool, metadata *meta.ObjectMeta, about map[string]any, change configChange, effective map[string]string) *failure {
+func (a *Admin) vetChange(r *codec.Request, validateOnly bool, metadata *meta.ObjectMeta, resourceType, name string, change configChange, effective map[string]string) *failure {
 	if a.Policies.AlterConfig == nil {
 		return nil
 	}
-	configs, removed := map[string]string{}, []string{}
-	for _, key := range slices.Sorted(maps.Keys(change)) {
-		if value := change[key]; value != nil {
-			configs[key] = *value
-		} else {
-			removed = append(removed, key)
-		}
-	}
-	about["configs"], about["removed"], about["effective"] = configs, removed, orEmptyMap(effective)
-	return a.vet(a.Policies.AlterConfig, r, validateOnly, metadata, about)
+	return a.vet(a.Policies.AlterConfig, r, validateOnly, metadata, policy.Alteration(resourceType, name, change, orEmptyMap(effective)))
 }
 
 // vetDeletion asks delete.topic.policy.
@@ -122,23 +111,11 @@ func (a *Admin) vetDeletion(r *codec.Request, validateOnly bool, name string, fi
 	if topic == nil {
 		return fail(kerr.UnknownTopicOrPartition, "This server does not host this topic-partition.")
 	}
-	return a.vet(a.Policies.DeleteTopic, r, validateOnly, metadata, map[string]any{
-		"topic": name, "partitions": int64(len(topic.Partitions)), "internal": topic.Internal, "configs": orEmptyMap(topic.Config),
-	})
+	return a.vet(a.Policies.DeleteTopic, r, validateOnly, metadata,
+		policy.Deletion(name, len(topic.Partitions), topic.Internal, orEmptyMap(topic.Config)))
 }
 
 // valueChange is what turns one set of values into another.
 func valueChange(have, want map[string]string) configChange {
-	change := configChange{}
-	for key := range have {
-		if _, stays := want[key]; !stays {
-			change[key] = nil
-		}
-	}
-	for key, value := range want {
-		if before, was := have[key]; !was || before != value {
-			change[key] = &value
-		}
-	}
-	return change
+	return policy.ValueChange(have, want)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"kaas/admin/policy"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -25,9 +26,8 @@ func VetRemoval(cfg *config.Broker, policies Policies, topic *meta.KafkaTopic) e
 	case policies.DeleteTopic == nil:
 		return nil
 	}
-	variables := policyVariables(nil, false, &topic.Metadata, map[string]any{
-		"topic": inForce.Name, "partitions": int64(inForce.PartitionCount), "internal": inForce.Internal, "configs": orEmptyMap(inForce.Config),
-	})
+	variables := policyVariables(nil, false, &topic.Metadata,
+		policy.Deletion(inForce.Name, int(inForce.PartitionCount), inForce.Internal, orEmptyMap(inForce.Config)))
 	if denial := policies.DeleteTopic.Check(context.Background(), variables); denial != "" {
 		return errors.New("delete.topic.policy: " + denial)
 	}
