@@ -44,7 +44,7 @@ var (
 		"template": {"secret": {"metadata": {"labels": nil, "annotations": nil}}},
 	}
 	schemaSpecFields = FieldSet{
-		"subject": nil, "type": nil, "schema": nil, "compatibility": nil, "compatibilityPolicy": nil,
+		"subject": nil, "type": nil, "schema": nil, "schemaFile": nil, "compatibility": nil, "compatibilityPolicy": nil,
 		"references": {"name": nil, "subject": nil, "version": nil},
 	}
 	manifestFields = map[Kind]FieldSet{

@@ -25,7 +25,9 @@ type KafkaSchemaSpec struct {
 	// Type is AVRO, PROTOBUF or JSON. Empty means AVRO.
 	Type string `json:"type,omitempty"`
 	// Schema is the text of the schema.
-	Schema     string            `json:"schema,omitempty"`
+	Schema string `json:"schema,omitempty"`
+	// SchemaFile names a file with that text. Only commands read it, and put the text into Schema.
+	SchemaFile string            `json:"schemaFile,omitempty"`
 	References []SchemaReference `json:"references,omitempty"`
 	// Compatibility is the subject's level. Empty leaves the level as it is.
 	Compatibility string `json:"compatibility,omitempty"`
@@ -73,4 +75,14 @@ func (s *KafkaSchema) Clone() Object {
 // KafkaName is the subject.
 func (s *KafkaSchema) KafkaName() string {
 	return cmp.Or(s.Spec.Subject, s.Metadata.Name)
+}
+
+// NewKafkaSchema returns an empty resource for a subject.
+func NewKafkaSchema(subject string) *KafkaSchema {
+	s := &KafkaSchema{APIVersion: APIVersion, Kind: KindSchema}
+	s.Metadata.Name = resourceName("kaas-schema-", subject)
+	if s.Metadata.Name != subject {
+		s.Spec.Subject = subject
+	}
+	return s
 }

@@ -14,8 +14,9 @@ const checkSchemasHelp = `Say whether a broker would accept the KafkaSchema mani
 a registry, or with --against offline with the manifests from before a change. Nothing is
 registered. Each finding is printed as FILE:LINE: SEVERITY: MESSAGE.
 
-DIR is searched for *.yaml and *.yml. Resources of other kinds are skipped. Manifests are
-applied in the order of their references, so one change can touch a schema and its users.
+DIR is searched for *.yaml and *.yml. Resources of other kinds are skipped. A schemaFile is
+read, with its imports. Manifests are applied in the order of their references, so one change
+can touch a schema and its users.
 
 A manifest that lowers its compatibility level, or sets compatibilityPolicy to LENIENT, gets a
 warning, because the broker accepts it. Offline, only the last version of each subject is known.

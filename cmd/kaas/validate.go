@@ -18,8 +18,9 @@ written and no connection is made. Each finding is printed as FILE:LINE: SEVERIT
 
 A PATH is a YAML file, a .properties file, a directory, or - for YAML on standard input.
 A directory is searched for *.yaml, *.yml and server.properties. Documents of other kinds
-are skipped. Resources are also checked against each other, within their namespace if
-there are several. If there is one properties file, topics are checked with its defaults.
+and unrelated YAML files are skipped. A KafkaSchema's schemaFile is read, with its imports.
+Resources are also checked against each other, within their namespace if there are several.
+If there is one properties file, topics are checked with its defaults.
 
 The exit status is 1 if there is an error, or if nothing was found to check.`,
 		Example: "  kaas validate resources/ server.properties\n  kustomize build overlays/production | kaas validate --strict -",

@@ -17,6 +17,8 @@ var schemaKind = resourceKind{
 			s.Enum = []string{string(format.Avro), string(format.Protobuf), string(format.JSON)}
 		}},
 		"spec.schema": {"The text of the schema.", notEmpty},
+		"spec.schemaFile": {doc: "A file with the schema, relative to the manifest, in place of spec.schema. " +
+			"kaas apply and kaas diff --render put its text there. Brokers read no file."},
 		"spec.compatibility": {"The subject's compatibility level. If omitted, the level stays as it is.", func(s *Schema) {
 			for _, level := range check.Levels() {
 				s.Enum = append(s.Enum, string(level))

@@ -29,6 +29,10 @@ func Spec(resource *meta.KafkaSchema) (registry.Manifest, error) {
 		return m, fmt.Errorf("%s; until the manifest is corrected, it is not registered",
 			strings.Join(spec.Unresolved, ", "))
 	}
+	if spec.SchemaFile != "" {
+		return m, errors.New("a broker does not read spec.schemaFile; use kaas apply, " +
+			"or give it the manifests that kaas diff --render prints")
+	}
 	if m.Type != format.Avro && m.Type != format.Protobuf && m.Type != format.JSON {
 		return m, fmt.Errorf("spec.type is %.40q; write AVRO, PROTOBUF or JSON", spec.Type)
 	}

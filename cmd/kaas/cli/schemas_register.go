@@ -40,7 +40,7 @@ func (r Registration) Read(stdin io.Reader) (found sr.Schema, err error) {
 		}
 		found.References = append(found.References, reference)
 	}
-	if found.Schema, err = readSchemaFile(r.File, stdin); err != nil {
+	if found.Schema, err = ReadSchemaFile(r.File, stdin); err != nil {
 		return found, oneLine(about(r.File, err))
 	}
 	found.Type, err = r.schemaType(found.Schema)
@@ -88,7 +88,8 @@ func parseReference(text string) (sr.SchemaReference, error) {
 }
 
 // readSchemaFile returns the same text whichever editor has saved it.
-func readSchemaFile(path string, in io.Reader) (string, error) {
+// ReadSchemaFile returns UTF-8 without a byte order mark, whose lines end with LF. "-" reads in.
+func ReadSchemaFile(path string, in io.Reader) (string, error) {
 	if path != "-" {
 		f, err := os.Open(filepath.Clean(path))
 		if err != nil {

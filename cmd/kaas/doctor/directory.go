@@ -307,7 +307,7 @@ func (r *run) checkManifests(s *survey, dir string) {
 	}
 	for _, e := range entries {
 		name := filepath.Join(dir, e.Name)
-		switch extension := filepath.Ext(e.Name); {
+		switch extension := strings.ToLower(filepath.Ext(e.Name)); {
 		case strings.HasPrefix(e.Name, "."):
 		case e.Dir && !e.Link:
 			r.checkManifests(s, name)

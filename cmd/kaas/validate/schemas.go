@@ -55,16 +55,12 @@ func ReadSchemas(dir string) (*Schemas, error) {
 }
 
 func readSchemas(dir string) (*Schemas, error) {
-	info, err := os.Stat(dir)
-	if err != nil {
+	if _, err := os.Stat(dir); err != nil {
 		return nil, fmt.Errorf("cannot read %q: %w", dir, errors.Unwrap(err))
 	}
 	s := newSchemas(dir)
-	if info.IsDir() {
-		s.readDirectory(dir)
-	} else {
-		s.readFile(dir)
-	}
+	s.readPath(dir)
+	s.inlineSchemaFiles()
 	s.manifests = s.schemaManifests(s.withoutDuplicates(s.resources))
 	return s, nil
 }

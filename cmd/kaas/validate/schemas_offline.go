@@ -68,6 +68,7 @@ func (s *Schemas) compareWith(ctx context.Context, old *Schemas, level check.Lev
 	for _, m := range old.manifests {
 		c.applyOld(ctx, m, level)
 	}
+	s.checkSharedFiles(old.resources)
 	hasNewSubject := false
 	for _, m := range s.manifests {
 		_, existed := c.old[m.Subject]

@@ -49,7 +49,8 @@ func ReadSet(ctx context.Context, dir string) (*Set, error) {
 	}
 	c := newChecker()
 	c.isSet = true
-	c.readDirectory(dir)
+	c.readPath(dir)
+	c.inlineSchemaFiles()
 	c.resources = c.withoutDuplicates(c.resources) // a broker knows a resource by its kind and name
 	s := &Set{Config: c.config(), dir: dir, checker: c}
 	for _, f := range c.Findings {
@@ -86,6 +87,7 @@ func (s *Set) CheckSchemas(ctx context.Context, remote *cli.SchemaSession) error
 
 func (s *Set) schemas() *Schemas {
 	schemas := newSchemas(s.dir)
+	schemas.resources = s.checker.resources
 	schemas.manifests = newChecker().schemaManifests(s.checker.resources) // ReadSet has these findings
 	return schemas
 }

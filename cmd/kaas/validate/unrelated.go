@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"kaas/cmd/kaas/validate/schemafiles"
 	"kaas/internal/limits"
 	"kaas/kube/filestore"
 	"kaas/kube/filestore/yamltext"
@@ -101,14 +102,40 @@ func (c *checker) checkSkipped(path string) {
 		c.unreadable(path, err)
 	case info.IsDir():
 		c.add(path, 0, severityError, "a link to a directory is not followed; move the directory here, or the link away")
-	case hasExtension(path, ".json") && info.Mode().IsRegular() && info.Size() <= limits.ResourceFileBytes:
-		content, err := os.ReadFile(filepath.Clean(path))
+	case hasExtension(path, ".json"):
+		content, err := readRegular(path)
 		if err != nil {
 			c.unreadable(path, err)
-		} else if holdsResource(string(content)) {
+		} else if holdsResource(content) {
 			c.add(path, 0, severityError, "a manifest in a .json file is not read; rename it to .yaml")
 		}
 	}
+}
+
+// isSubmodule reports whether the .gitmodules of the work tree around a directory lists it.
+func isSubmodule(dir string) bool {
+	dir, err := schemafiles.RealPath(dir)
+	if err != nil {
+		return false
+	}
+	root := schemafiles.WorkTree(dir)
+	relative, err := filepath.Rel(root, dir)
+	if err != nil {
+		return false
+	}
+	modules, err := readRegular(filepath.Join(root, ".gitmodules"))
+	listed := regexp.MustCompile(`(?m)^\s*path\s*=\s*"?` + regexp.QuoteMeta(strings.ToValidUTF8(filepath.ToSlash(relative), "?")) + `"?\s*$`)
+	return err == nil && listed.MatchString(modules)
+}
+
+// readRegular returns "" for a file that is too large for a manifest, or that is a pipe or a device.
+func readRegular(path string) (string, error) {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() > limits.ResourceFileBytes {
+		return "", err
+	}
+	content, err := os.ReadFile(filepath.Clean(path))
+	return string(content), err
 }
 
 func holdsResource(content string) bool {

@@ -31,6 +31,12 @@ type resource struct {
 	object meta.Object
 	document
 	note string
+	// base is the directory that the user named, or that of a named file. It is "" for standard input.
+	base string
+	// schemaFile is the real path of the file with a KafkaSchema's text. isImport is set if the
+	// resource has no manifest, and stands for an import of the one at this place.
+	schemaFile string
+	isImport   bool
 }
 
 type checker struct {
@@ -38,6 +44,7 @@ type checker struct {
 	seen      map[string]bool // files, by their absolute path
 	resources []resource
 	configs   []*config.Broker
+	base      string // of the resources that are being read
 	// refused has the places of the resources that would not become Ready.
 	refused map[string]bool
 	// isSet is for kaas apply, which may delete what is absent. Whatever may hide a manifest is then
@@ -56,13 +63,13 @@ func Paths(ctx context.Context, paths []string, stdin io.Reader) (*Report, error
 	c := newChecker()
 	for _, path := range paths {
 		if path == "-" {
+			c.base = ""
 			c.readManifests("<stdin>", stdin)
-		} else if info, err := os.Stat(path); err == nil && info.IsDir() {
-			c.readDirectory(path)
 		} else {
-			c.readFile(path)
+			c.readPath(path)
 		}
 	}
+	c.inlineSchemaFiles()
 	for _, resources := range byNamespace(c.resources) {
 		if err := c.check(ctx, c.withoutDuplicates(resources)); err != nil {
 			return nil, err
@@ -77,11 +84,23 @@ func (c *checker) Result() *Report {
 	return &c.Report
 }
 
+func (c *checker) readPath(path string) {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		c.base = path
+		c.readDirectory(path)
+	} else {
+		c.base = filepath.Dir(path)
+		c.readFile(path)
+	}
+}
+
 // readDirectory skips hidden names and links to directories, as the broker does.
 func (c *checker) readDirectory(dir string) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		c.unreadable(dir, err)
+	} else if c.isSet && len(entries) == 0 && isSubmodule(dir) {
+		c.add(dir, 0, severityError, "this git submodule is not checked out; run git submodule update --init")
 	}
 	for _, entry := range entries {
 		name, path := entry.Name(), filepath.Join(dir, entry.Name())
@@ -170,7 +189,7 @@ func (c *checker) readManifests(name string, in io.Reader) {
 			c.add(name, at, severityError, message)
 		case d.Object != nil:
 			c.Resources++
-			c.resources = append(c.resources, resource{d.Object, place, d.Note})
+			c.resources = append(c.resources, resource{object: d.Object, document: place, note: d.Note, base: c.base})
 		case c.isSet && (d.Kind == "List" || isKaasKind(string(d.Kind))):
 			why := cmp.Or(d.Note, fmt.Sprintf("kind %s is not read; check apiVersion and kind", d.Kind))
 			c.add(name, place.firstLine(), severityError, "it would be skipped: "+why)

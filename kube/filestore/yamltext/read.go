@@ -29,6 +29,8 @@ type Reader struct {
 	aliasBytes int
 	// Lists says that a document may be a List, and so as large as a file.
 	Lists bool
+	// PlainWords keeps y, no, on and the like as text, as YAML 1.2 does.
+	PlainWords bool
 }
 
 // parse returns the root node of a document; nil for an empty one.
@@ -194,6 +196,9 @@ func (r *Reader) convert(node *yaml.Node, depth int, aliased bool) (any, error) 
 			}
 		}
 		return items, nil
+	}
+	if r.PlainWords && node.ShortTag() == "!!str" {
+		return node.Value, nil
 	}
 	return scalarValue(node)
 }
