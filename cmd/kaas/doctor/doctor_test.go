@@ -393,10 +393,12 @@ func TestReleasedDataIsSound(t *testing.T) {
 		if strings.HasPrefix(filepath.Base(archive), "cluster-") {
 			continue // its resources are in Kubernetes
 		}
-		manifest := filepath.Join(dir, layout.ResourcesName, "broken.yaml")
-		testutil.Must(t, os.WriteFile(manifest, []byte("kind: [\n"), 0o644))
-		if f := check(t, dir).Findings; !slices.ContainsFunc(f, func(f Finding) bool { return f.File == manifest && f.Severity == Fault }) {
-			t.Errorf("a broken manifest: %+v", f)
+		for _, name := range []string{"broken.yaml", "capitals.YML"} {
+			manifest := filepath.Join(dir, layout.ResourcesName, name)
+			testutil.Must(t, os.WriteFile(manifest, []byte("kind: [\n"), 0o644))
+			if f := check(t, dir).Findings; !slices.ContainsFunc(f, func(f Finding) bool { return f.File == manifest && f.Severity == Fault }) {
+				t.Errorf("a broken manifest: %+v", f)
+			}
 		}
 	}
 }

@@ -22,8 +22,6 @@ type Set struct {
 	Manifests []Manifest
 	// Config is that of the only server.properties in the directory, or nil.
 	Config *config.Broker
-	// KeepAbsent tells CheckAgainst that what is absent from the set will not be deleted.
-	KeepAbsent bool
 
 	dir     string
 	checker *checker

@@ -17,6 +17,7 @@ type transition struct {
 }
 
 // CheckAgainst adds what a broker would refuse that has the old set in force. It makes no connection.
+// What is absent from the set counts as deleted.
 // Where errors of the old set leave in doubt what is in force, a refusal is only a warning.
 func (s *Set) CheckAgainst(ctx context.Context, old *Set) error {
 	transitions, err := s.transitionsFrom(ctx, old)
@@ -26,7 +27,7 @@ func (s *Set) CheckAgainst(ctx context.Context, old *Set) error {
 	policies := newPolicies(s)
 	for _, t := range transitions {
 		switch {
-		case t.after == nil && (s.KeepAbsent || len(s.unread) > 0):
+		case t.after == nil && len(s.unread) > 0: // its manifest may be in a file that was not read
 		case t.after != nil && s.checker.refused[t.place()]:
 		case t.after != nil && !isReady(t.after):
 			if t.after.ResourceKind() == meta.KindTopic { // only topics have rules for changes

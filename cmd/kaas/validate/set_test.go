@@ -131,14 +131,14 @@ func TestFindingsOfASet(t *testing.T) {
 
 func TestJoinedErrorsAreNoEscapedLines(t *testing.T) {
 	t.Parallel()
-	for _, content := range []string{
-		"create.topic.policy=nothing > 1 && neither\n",
-		"delete.topic.policy.class.name=a.B\ncreate.topic.policy.class.name=a.C\n",
+	for _, f := range []files{
+		{"server.properties": "create.topic.policy=nothing > 1 && neither\n"},
+		{"server.properties": "delete.topic.policy.class.name=a.B\ncreate.topic.policy.class.name=a.C\n"},
+		{"a.yaml": manifest("KafkaUser", "u", "  authentication: {type: x}\n  authorization: {type: simple, acls: [{operation: a}, {operation: b}]}")},
 	} {
 		var out strings.Builder
-		report := readSet(t, files{"server.properties": content}.write(t)).Result()
+		report := readSet(t, f.write(t)).Result()
 		testutil.Must(t, report.Write(&out, false))
-		t.Log(&out)
 		if report.Errors == 0 || strings.Contains(out.String(), `\n`) {
 			t.Error(&out)
 		}
