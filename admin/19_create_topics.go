@@ -58,6 +58,8 @@ type newTopic struct {
 	overrides   map[string]string
 	failure     *failure
 	pending     *pendingTopic
+	// returning is set for a topic that comes back from the trash, so its name may have data.
+	returning bool
 }
 
 // resourceOf is what the topic becomes.
@@ -200,10 +202,17 @@ func (a *Admin) boundPartitions(image *meta.Image, topics []*newTopic, sum int64
 		case topic.failure != nil:
 		case sum > limits.PartitionsPerRequest:
 			topic.failure = fail(kerr.PolicyViolation, "Excessively large number of partitions per request: %d, at most %d.", sum, limits.PartitionsPerRequest)
-		case have+sum > limits.MaxPartitionsPerBroker:
-			topic.failure = fail(kerr.InvalidPartitions, "The broker would have %d partitions, at most %d.", have+sum, limits.MaxPartitionsPerBroker)
+		default:
+			topic.failure = checkBrokerPartitions(have + sum)
 		}
 	}
+}
+
+func checkBrokerPartitions(count int64) *failure {
+	if count > limits.MaxPartitionsPerBroker {
+		return fail(kerr.InvalidPartitions, "The broker would have %d partitions, at most %d.", count, limits.MaxPartitionsPerBroker)
+	}
+	return nil
 }
 
 // checkNewTopic decides counts and configs of one topic.
@@ -215,10 +224,10 @@ func (a *Admin) checkNewTopic(image *meta.Image, topic *newTopic, names *takenNa
 	if err := meta.ValidateTopicName(name); err != nil {
 		return fail(kerr.InvalidTopicException, "%s", err)
 	}
-	if image.Topic(name) != nil {
+	if image.Topic(name) != nil && !topic.returning {
 		return fail(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}
-	if err := a.CheckCreation(name, automatic); err != nil {
+	if err := a.CheckCreation(name, automatic); err != nil && !topic.returning {
 		return fail(kerr.TopicAlreadyExists, "%s", err)
 	}
 	if other := names.collision(name); other != "" {

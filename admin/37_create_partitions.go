@@ -158,9 +158,8 @@ func (a *Admin) checkGrowth(r *codec.Request, request *kmsg.CreatePartitionsRequ
 	if *added+more > limits.PartitionsPerRequest {
 		return fail(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
 	}
-	sum := int64(image.PartitionCount())
-	if sum+*added+more > limits.MaxPartitionsPerBroker {
-		return fail(kerr.InvalidPartitions, "The broker would have %d partitions, at most %d.", sum+*added+more, limits.MaxPartitionsPerBroker)
+	if failure := checkBrokerPartitions(int64(image.PartitionCount()) + *added + more); failure != nil {
+		return failure
 	}
 	if request.Assignment != nil {
 		if int64(len(request.Assignment)) != more {

@@ -54,7 +54,8 @@ func (a *Admin) incrementalAlterConfigs(r *codec.Request, request *kmsg.Incremen
 		times[identity{request.Resources[i].ResourceType, request.Resources[i].ResourceName}]++
 	}
 	response := request.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
-	for i := range request.Resources {
+	response.ThrottleMillis = a.answerCalls(r, writingCalls, &request.UnknownTags, &response.UnknownTags)
+	for i := 0; i < len(request.Resources) && !r.AnswerRefused(); i++ {
 		resource := &request.Resources[i]
 		var problem *failure
 		if times[identity{resource.ResourceType, resource.ResourceName}] > 1 {
@@ -69,7 +70,6 @@ func (a *Admin) incrementalAlterConfigs(r *codec.Request, request *kmsg.Incremen
 		}
 		response.Resources = append(response.Resources, result)
 	}
-	a.answerCalls(r, writingCalls, &request.UnknownTags, &response.UnknownTags)
 	r.Respond(response)
 }
 

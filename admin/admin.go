@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/auth/audit"
 	"kaas/auth/quota"
 	"kaas/broker/errcode"
 	"kaas/broker/traffic"
@@ -65,6 +66,14 @@ type Options struct {
 	CheckCreation func(name string, automatic bool) error
 	// Clients lists this broker's clients (broker.Broker.ClientsPage); nil: not served.
 	Clients func(traffic.Query, traffic.Viewer) traffic.Result
+	// Namespace is that of a cluster, and empty in the other modes.
+	Namespace string
+	// Trash is where pruned topics come back from. It may be nil.
+	Trash Trash
+	// CheckWrite returns why the store would not write a resource, for dry runs. It may be nil.
+	CheckWrite func(meta.Object) error
+	// Audit gets the changes of extension.WriteResources. It may be nil.
+	Audit *audit.Log
 	// MirrorReport is what the broker key mirror.status shows; nil: not served.
 	MirrorReport func() *report.Report
 	// MirrorFresh is called for a request that also names report.FreshKey. It may be nil.

@@ -79,11 +79,8 @@ func (a *Admin) alterBrokerOnce(ctx context.Context, r *codec.Request, layer con
 	if err != nil {
 		return err
 	}
-	if err := a.Config.CheckDynamic(layer, want); err != nil {
-		if unknown := config.UnknownKeyError(""); errors.As(err, &unknown) {
-			return fail(kerr.InvalidConfig, "%s", err) // Kafka keeps what it does not know
-		}
-		return fail(kerr.InvalidRequest, "%s", err) // ConfigAdminManager.validateBrokerConfigChange
+	if invalid := a.checkBrokerValues(layer, want); invalid != nil {
+		return invalid
 	}
 	if err := vet(metadata, have, want); err != nil {
 		return err
@@ -106,6 +103,17 @@ func (a *Admin) alterBrokerOnce(ctx context.Context, r *codec.Request, layer con
 		a.pool.Park(a.BrokerSecurity.Reload)
 	}
 	return nil
+}
+
+func (a *Admin) checkBrokerValues(layer config.Layer, want map[string]string) *failure {
+	err := a.Config.CheckDynamic(layer, want)
+	if err == nil {
+		return nil
+	}
+	if unknown := config.UnknownKeyError(""); errors.As(err, &unknown) {
+		return fail(kerr.InvalidConfig, "%s", err) // Kafka keeps what it does not know
+	}
+	return fail(kerr.InvalidRequest, "%s", err) // ConfigAdminManager.validateBrokerConfigChange
 }
 
 // storeBrokerConfig writes the passwords and the resource, and waits a moment until want is in force.

@@ -21,14 +21,15 @@ type extensionCall struct {
 // readingCalls come in DescribeConfigs. A call may be made again if its answer has to wait for memory.
 var readingCalls = []extensionCall{
 	{extension.ListClients, (*Admin).listClients},
+	{extension.ListResources, (*Admin).listResources},
 }
 
 // writingCalls come in IncrementalAlterConfigs. Their handlers reserve the memory of the answer
 // before they change anything.
-var writingCalls = []extensionCall{}
+var writingCalls = []extensionCall{{extension.WriteResources, (*Admin).writeResources}}
 
 // answerCalls makes the calls in the tagged fields of a request.
-func (a *Admin) answerCalls(r *codec.Request, calls []extensionCall, asked, answers *kmsg.Tags) {
+func (a *Admin) answerCalls(r *codec.Request, calls []extensionCall, asked, answers *kmsg.Tags) (throttleMs int32) {
 	for _, c := range calls {
 		question, found := c.call.In(asked)
 		if !found {
@@ -40,11 +41,14 @@ func (a *Admin) answerCalls(r *codec.Request, calls []extensionCall, asked, answ
 			continue
 		}
 		c.call.Answer(answers, result)
-		if c.call != extension.WriteResources {
-			text, _ := c.call.In(answers)
-			r.ReserveAnswerBytes(2 * int64(len(text))) // as JSON and in the frame
+		if written, ok := result.(throttledResult); ok {
+			throttleMs = written.throttleMs
+			continue
 		}
+		text, _ := c.call.In(answers)
+		r.ReserveAnswerBytes(2 * int64(len(text))) // as JSON and in the frame
 	}
+	return throttleMs
 }
 
 // refuseCalls answers the calls of a request that is not served. Without that, the caller would

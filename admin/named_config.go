@@ -115,12 +115,8 @@ func (a *Admin) alterNamedOnce(ctx context.Context, r *codec.Request, k *namedKi
 	if err != nil {
 		return err
 	}
-	if err := k.keys.Check(a.Config, want); err != nil {
-		code := kerr.InvalidConfig
-		if wrong := (*config.RequestError)(nil); errors.As(err, &wrong) {
-			code = kerr.InvalidRequest
-		}
-		return fail(code, "%s", err)
+	if invalid := a.checkNamedValues(k, want); invalid != nil {
+		return invalid
 	}
 	if denied := a.vetDeadLetterTopic(r, have, want); denied != nil {
 		return denied
@@ -154,6 +150,17 @@ func (a *Admin) alterNamedOnce(ctx context.Context, r *codec.Request, k *namedKi
 		return refused
 	}
 	return nil
+}
+
+func (a *Admin) checkNamedValues(k *namedKind, want map[string]string) *failure {
+	err := k.keys.Check(a.Config, want)
+	if err == nil {
+		return nil
+	}
+	if wrong := (*config.RequestError)(nil); errors.As(err, &wrong) {
+		return fail(kerr.InvalidRequest, "%s", err)
+	}
+	return fail(kerr.InvalidConfig, "%s", err)
 }
 
 func (a *Admin) createNamed(ctx context.Context, k *namedKind, name string, values map[string]string) (*meta.KafkaConfig, error) {

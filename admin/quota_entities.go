@@ -206,7 +206,7 @@ func (w *quotaWriter) deleteQuotas(ctx context.Context, edits []*quotaEdit) {
 func (w *quotaWriter) createQuotas(ctx context.Context, edits []*quotaEdit) {
 	room := min(max(limits.QuotaEntities-w.count, 0), len(edits))
 	for _, e := range edits[room:] {
-		e.err = fail(kerr.PolicyViolation, "There are %d KafkaQuota resources, which is the limit; remove some, or use a default.", w.count+room)
+		e.err = tooManyQuotas(w.count + room)
 	}
 	resources := make([]*meta.KafkaConfig, room)
 	for i, e := range edits[:room] {
@@ -215,6 +215,10 @@ func (w *quotaWriter) createQuotas(ctx context.Context, edits []*quotaEdit) {
 	for i, result := range w.createConfigs(ctx, resources) {
 		edits[i].err = result.Err
 	}
+}
+
+func tooManyQuotas(count int) *failure {
+	return fail(kerr.PolicyViolation, "There are %d KafkaQuota resources, which is the limit; remove some, or use a default.", count)
 }
 
 // newQuota returns the resource for an entity that has none.

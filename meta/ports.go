@@ -77,7 +77,7 @@ type ResourceStore interface {
 	UpdateStatusAll(ctx context.Context, objects []Object) []WriteResult
 	DeleteAll(ctx context.Context, deletions []Deletion) []error
 	// DeleteUnchanged deletes the object if its uid and resourceVersion are the current ones, and
-	// returns ErrConflict otherwise.
+	// returns ErrConflict otherwise. It is no instruction to destroy records: a topic goes to the trash.
 	DeleteUnchanged(ctx context.Context, object Object) error
 	// UpdateWithStatus is Update and UpdateStatus as one write. Kubernetes has no such write, so its
 	// store returns ErrForbidden.
@@ -111,6 +111,8 @@ type WriteResult struct {
 type Deletion struct {
 	Kind      Kind
 	Name, UID string
+	// Version, if set, makes it a DeleteUnchanged of the object with this resourceVersion.
+	Version string
 }
 
 // WriteEach writes a batch one object after the other, for a store that has no cheaper way.

@@ -1,6 +1,9 @@
 package meta
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // StrimziGroup is the API group of the Strimzi operator, whose KafkaTopic and KafkaUser
 // manifests kaas reads like its own.
@@ -24,4 +27,21 @@ func IsStrimziAPIVersion(apiVersion string) bool {
 // Unmanaged reports whether the manifest says that its removal must not delete the topic.
 func (t *KafkaTopic) Unmanaged() bool {
 	return strings.EqualFold(t.Metadata.Annotations[StrimziManagedAnnotation], "false")
+}
+
+// PausedBy reports the annotations by which a manifest from Strimzi says that its spec is stale. As
+// in the file store, such a spec must not take effect: its retention could delete records.
+func PausedBy(kind Kind, annotations map[string]string) (problems []string) {
+	check := func(name, value string) {
+		if strings.EqualFold(annotations[name], value) {
+			problems = append(problems, fmt.Sprintf("annotation %s says that the spec is not to be applied", name))
+		}
+	}
+	if kind == KindTopic || kind == KindUser {
+		check(StrimziPauseAnnotation, "true")
+	}
+	if kind == KindTopic {
+		check(StrimziManagedAnnotation, "false")
+	}
+	return problems
 }

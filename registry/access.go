@@ -97,3 +97,11 @@ func checkSubject(subject string) error {
 	}
 	return checkScope(subject)
 }
+
+// ResourceOf and CheckSubject let the admin API judge a KafkaSchema as a registration is judged.
+func ResourceOf(subject string) (auth.ResourceType, string) {
+	return resourceOf(state.Canonical(subject))
+}
+
+// CheckSubject refuses a subject that cannot have versions.
+func CheckSubject(subject string) error { return checkSubject(state.Canonical(subject)) }

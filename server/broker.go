@@ -68,6 +68,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		Resources: cmp.Or(s.adminResources, s.resources), ResourcesDir: s.resourcesDir, Images: s.images, Logs: s.store,
 		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil, Configs: s.configs,
 		BrokerSecurity: s.security, Cluster: s.adminCluster(), MirrorReport: s.mirrorReport,
+		Namespace: s.namespace, Trash: s.adminTrash, CheckWrite: s.checkWrite, Audit: auditLog,
 		MirrorPath: s.mirror.Path, MirrorTopicID: s.mirrorTopicID, MirrorFresh: s.mirror.AskFresh,
 		Clients: func(q traffic.Query, v traffic.Viewer) traffic.Result { return s.broker.ClientsPage(q, v) },
 	})

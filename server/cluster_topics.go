@@ -107,7 +107,10 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 		defer cancel()
 		cache.Follow(ctx)
 	}
-	return resourceSetup{resources: cache, cache: cache, adminResources: cache.Live(), vetRemoval: vetRemoval, brokerStarted: follow, explainUnclaimed: t.withHint}, nil
+	return resourceSetup{
+		resources: cache, cache: cache, adminResources: cache.Live(), adminTrash: removals,
+		vetRemoval: vetRemoval, brokerStarted: follow, explainUnclaimed: t.withHint,
+	}, nil
 }
 
 // WantedTopics implements controller.Topics. Before its first list the cache may have topics that

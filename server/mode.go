@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"kaas/admin"
 	"kaas/auth"
 	"kaas/cluster/controller"
 	"kaas/cluster/trash"
@@ -54,6 +55,10 @@ type resourceSetup struct {
 	resourcesDir string
 	// trash keeps topics whose resource disappeared without a DeleteTopics request.
 	trash *trash.Bin
+	// adminTrash, checkWrite and namespace are for admin.Options.
+	adminTrash admin.Trash
+	checkWrite func(meta.Object) error
+	namespace  string
 	// vetRemoval returns an error if a topic must not move to the trash.
 	vetRemoval func(*meta.KafkaTopic) error
 	// checkAutoCreation returns an error if clients must not auto-create a topic.

@@ -56,6 +56,7 @@ func (m *clusterMode) openResources(ctx context.Context, s *Server) (_ resourceS
 		prefixes: m.prefixes,
 	})
 	setup.wantedTopics, setup.networkStarted = &m.topics, func() { m.startBackground(s, store) }
+	setup.checkWrite, setup.namespace = m.checkWrite, m.client.Namespace()
 	return setup, err
 }
 

@@ -86,6 +86,7 @@ func (m *standaloneMode) openResources(_ context.Context, s *Server) (_ resource
 	return resourceSetup{
 		resources: m.files, configs: m.files, resourcesDir: dir,
 		trash: bin, vetRemoval: vetRemoval, checkAutoCreation: m.checkAutoCreation,
+		adminTrash: standaloneTrash{topicRecords{s.store, bin}, m.files}, checkWrite: m.files.CheckWrite,
 	}, nil
 }
 

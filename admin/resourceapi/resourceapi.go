@@ -22,20 +22,29 @@ type List struct {
 	After string `json:"after,omitempty"`
 }
 
+// In a cluster, a resource of another namespace than the cluster's has the name NAMESPACE/NAME, in
+// lists and in changes. The metadata.namespace of a manifest is ignored. Its brokers may not read
+// Secrets, so they list none and refuse to write one.
+
 // Page is the result of extension.ListResources.
 type Page struct {
 	// Objects are those that the caller may describe, with their status, sorted by name. They have no
-	// passwords and no keys of passwords, and a Secret has only its metadata.
+	// passwords and no keys of passwords, and a Secret has only its metadata. A KafkaBrokerConfig lacks
+	// its sensitive keys, and a user its quotas unless the caller may describe those.
 	Objects []json.RawMessage `json:"objects"`
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`
 }
 
 // Write is the question of extension.WriteResources. Each change succeeds or fails alone.
+//
+// Prunes come first, then Secrets, updates and creations, and each is judged as the earlier ones
+// would leave the resources. So a dry run must have a resource in the same call as the prune that frees
+// its name in Kafka, and a user in the same call as its new Secret.
 type Write struct {
-	// Set is the name of the set of manifests.
+	// Set is the name of the set of manifests. Without one, nothing can be pruned or restored.
 	Set string `json:"set"`
-	// DryRun makes every check and writes nothing.
+	// DryRun makes every check and writes nothing. It does not ask Kubernetes' admission policies.
 	DryRun    bool     `json:"dryRun,omitempty"`
 	TimeoutMs int32    `json:"timeoutMs"`
 	Changes   []Change `json:"changes"`
@@ -46,10 +55,16 @@ type Change struct {
 	Kind meta.Kind `json:"kind"`
 	Name string    `json:"name"`
 	// ResourceVersion is that of the listed resource, or empty for a creation. The change is refused
-	// with Conflict if the resource is no longer the one that was compared.
+	// with Conflict if the resource is no longer the one that was compared. A list gives a version
+	// that a new status does not change, so after a Conflict the caller must list and compare again.
 	ResourceVersion string `json:"resourceVersion,omitempty"`
 	// Object is the manifest, without a status. The broker sets SetAnnotation at a creation, and keeps
 	// what is its own and not the manifest's, such as a topic's id and a user's password.
+	//
+	// Labels and annotations below kaas.io/ are the broker's, and those of a manifest are ignored. It is
+	// refused if it asks for a topic id or has a quota override. An update removes kaas.io/quota-override,
+	// so that spec.quotas is in force. If the manifest omits them, it keeps a broker's sensitive keys,
+	// a topic's mirror.* keys, and a user's SCRAM keys unless the type of its login changes.
 	Object json.RawMessage `json:"object,omitempty"`
 	// Prune deletes the resource, and needs ResourceVersion. A topic goes to the trash.
 	Prune bool `json:"prune,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
+	"kaas/codec/extension"
 	"kaas/internal/limits"
 )
 
@@ -68,6 +69,11 @@ func (r *recorder) ValidateOnly() { r.validateOnly = true }
 // Decoded implements codec.Recorder. It lists the entries at once, because handlers may reorder them.
 func (r *recorder) Decoded(request kmsg.Request) {
 	r.request = reflect.ValueOf(request).Elem()
+	if alter, ok := request.(*kmsg.IncrementalAlterConfigsRequest); ok && len(alter.Resources) == 0 {
+		if _, found := extension.WriteResources.In(&alter.UnknownTags); found {
+			return // the handler of that call logs each of its changes
+		}
+	}
 	r.entries = entriesOf(r.request)
 }
 

@@ -38,6 +38,23 @@ func (m *Manager) Trashed(id meta.UUID) *meta.KafkaTopic {
 	return nil
 }
 
+// Returning implements admin.Trash.
+func (m *Manager) Returning(name string) (_ *meta.KafkaTopic, arriving bool) {
+	var last *assignment.Topic
+	for _, t := range m.index.Named(m.log.Current(), name) {
+		if t.Phase == assignment.Active {
+			return nil, true
+		}
+		if t.Removal != nil && (last == nil || t.Removal.Version > last.Removal.Version) {
+			last = t
+		}
+	}
+	if last == nil || last.Phase != assignment.Trashed {
+		return nil, false
+	}
+	return entryOf(last).Topic, false
+}
+
 // Reserve keeps this broker from purging a topic for limits.TrashReservation.
 func (m *Manager) Reserve(_ string, id meta.UUID) bool {
 	t := m.log.Current().Topics[id]

@@ -23,6 +23,17 @@ const (
 	// That is about a megabyte of manifest, the most that Kubernetes keeps in one resource. Each
 	// change writes the whole manifest.
 	ACLsPerUser = 10_000
+	// ResourcesPerCall is the maximum number of resources that one call of kaas diff or kaas apply
+	// may name. The commands split larger sets.
+	ResourcesPerCall = 10_000
+	// ResourceCallBytes is the maximum size of such a call.
+	//
+	// It holds several of the largest resources that Kubernetes keeps.
+	ResourceCallBytes = 8 << 20
+	// ResourcePageBytes is the size at which a list of resources continues on another page.
+	//
+	// A page with one resource may be larger.
+	ResourcePageBytes = 512 << 10
 )
 
 // AdminConfigWaitMs is how long a configuration change waits to take effect. These requests have

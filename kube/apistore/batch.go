@@ -27,7 +27,8 @@ func (s *Store) UpdateStatusAll(ctx context.Context, objects []meta.Object) []me
 // DeleteAll implements meta.ResourceStore.
 func (s *Store) DeleteAll(ctx context.Context, deletions []meta.Deletion) []error {
 	return inParallel(len(deletions), func(i int) error {
-		return s.Delete(ctx, deletions[i].Kind, deletions[i].Name, deletions[i].UID)
+		d := deletions[i]
+		return s.deleteIf(ctx, d.Kind, d.Name, d.UID, d.Version)
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -88,7 +87,7 @@ func (s scope) decode(kind meta.Kind, text []byte) (*item, error) {
 			return nil, fmt.Errorf("cannot decode %s %s: %w", kind, metadata.Name, err)
 		}
 	}
-	*unresolved = append(*unresolved, pausedBy(kind, metadata.Annotations)...)
+	*unresolved = append(*unresolved, meta.PausedBy(kind, metadata.Annotations)...)
 	if delete(metadata.Annotations, lastAppliedAnnotation); len(metadata.Annotations) == 0 {
 		metadata.Annotations = nil
 	}
@@ -100,23 +99,6 @@ func (s scope) decode(kind meta.Kind, text []byte) (*item, error) {
 	decoded.refused = decoded.ours && s.rule.Confine(decoded.object) != nil
 	decoded.ours = decoded.ours && decoded.refused == s.onlyRefused
 	return decoded, nil
-}
-
-// pausedBy reports the annotations by which a manifest from Strimzi says that its spec is stale. As
-// in the file store, such a spec must not take effect: its retention could delete records.
-func pausedBy(kind meta.Kind, annotations map[string]string) (problems []string) {
-	check := func(name, value string) {
-		if strings.EqualFold(annotations[name], value) {
-			problems = append(problems, fmt.Sprintf("annotation %s says that the spec is not to be applied", name))
-		}
-	}
-	if kind == meta.KindTopic || kind == meta.KindUser {
-		check(meta.StrimziPauseAnnotation, "true")
-	}
-	if kind == meta.KindTopic {
-		check(meta.StrimziManagedAnnotation, "false")
-	}
-	return problems
 }
 
 // decodeByField fills the empty i.object with the fields of spec and status that can be decoded.

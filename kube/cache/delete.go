@@ -45,7 +45,7 @@ func (c *Cache) beginDeletions(deletions []meta.Deletion) []*meta.KafkaTopic {
 	topics := make([]*meta.KafkaTopic, len(deletions))
 	for i, deletion := range deletions {
 		resource := c.topics.resources[deletion.Name]
-		if deletion.Kind != meta.KindTopic || resource == nil {
+		if deletion.Kind != meta.KindTopic || resource == nil || deletion.Version != "" {
 			continue
 		}
 		name := resource.ClaimedName()

@@ -32,6 +32,7 @@ type fileWrite struct {
 	patch   map[string]any   // change without an object
 	status  json.RawMessage  // status; change: nil keeps the status
 	uid     string           // deletion
+	toTrash bool             // deletion: a topic keeps its records
 	cause   error            // failed
 
 	done   bool
@@ -89,6 +90,7 @@ func (s *Store) DeleteAll(ctx context.Context, deletions []meta.Deletion) []erro
 	writes := make([]*fileWrite, len(deletions))
 	for i, d := range deletions {
 		writes[i] = deletion(resourceKey{d.Kind, d.Name}, d.UID)
+		writes[i].version, writes[i].toTrash = d.Version, d.Version != ""
 		if err := ctx.Err(); err != nil {
 			writes[i] = failedWrite(writes[i].key, err)
 		}

@@ -11,7 +11,7 @@ import (
 // DeleteUnchanged implements meta.ResourceStore.
 func (s *Store) DeleteUnchanged(ctx context.Context, object meta.Object) error {
 	write := deletion(keyOf(object), object.Meta().UID)
-	write.version = object.Meta().ResourceVersion
+	write.version, write.toTrash = object.Meta().ResourceVersion, true
 	_, err := s.one(ctx, write)
 	return err
 }

@@ -106,6 +106,26 @@ func readOnlyError(key resourceKey, path string, why error) error {
 	return fmt.Errorf("%s comes from the read-only file %s (%w); change it where that file comes from, or make the file writable: %w", key, path, why, meta.ErrInvalid)
 }
 
+// CheckWrite returns why the file of a resource would not be changed, as far as that is known without
+// trying. A new resource gets a file of its own.
+func (s *Store) CheckWrite(object meta.Object) error {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	key := keyOf(object)
+	place := s.index.places[key]
+	if place == nil {
+		return s.index.checkNotWaiting(object)
+	}
+	switch file := s.index.files[place.path]; {
+	case file == nil:
+	case file.readOnly != nil:
+		return readOnlyError(key, place.path, file.readOnly)
+	case file.broken != nil:
+		return fmt.Errorf("%s: %w: repair %s first: %w", key, errBrokenFile, place.path, file.broken)
+	}
+	return nil
+}
+
 // rememberReadOnly notes in the journal that a resource's status is not the one in its file.
 func (x *index) rememberReadOnly(key resourceKey) {
 	if entry := x.journal.entries[key]; entry == nil || !entry.ReadOnly {

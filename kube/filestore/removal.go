@@ -16,6 +16,7 @@ import (
 // A resource goes in one of two ways, and the store remembers which. Delete is an instruction: the topic's id
 // is retired and its records are destroyed. A file that is removed may be an accident: Options.VetRemoval may
 // refuse it, and the topic's id may come back while Options.Restorable says that its records exist.
+// DeleteUnchanged of a topic counts as the removal of its file.
 
 // departure says how a topic's resource went. The zero value means that the store knows of none.
 type departure uint8

@@ -115,7 +115,7 @@ func (w *writer) finish(pending []*fileWrite, changes []*fileChange) {
 		if write.op == writeChange {
 			w.index.places[write.key].keys = nil // see keysChange
 		}
-		write.result = w.announce(change)
+		write.result = w.announce(change, write.toTrash)
 	}
 	w.index.flushJournal()
 	clear(w.disk.claimed)
@@ -123,13 +123,17 @@ func (w *writer) finish(pending []*fileWrite, changes []*fileChange) {
 }
 
 // announce publishes a change that is durable.
-func (w *writer) announce(change *fileChange) meta.Object {
+func (w *writer) announce(change *fileChange, toTrash bool) meta.Object {
 	switch change.event {
 	case meta.Deleted:
 		if change.released != "" {
 			w.index.release(change.released, keyOf(change.object))
 		}
-		w.index.unpublish(keyOf(change.object), deletedByRequest)
+		how := deletedByRequest
+		if toTrash && change.object.ResourceKind() == meta.KindTopic {
+			how = fileRemoved
+		}
+		w.index.unpublish(keyOf(change.object), how)
 		return nil
 	case meta.Added:
 		w.index.places[keyOf(change.object)] = &placement{path: change.path}

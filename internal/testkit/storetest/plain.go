@@ -34,7 +34,13 @@ func (s plain) UpdateStatusAll(ctx context.Context, objects []meta.Object) []met
 func (s plain) DeleteAll(ctx context.Context, deletions []meta.Deletion) []error {
 	errs := make([]error, len(deletions))
 	for i, d := range deletions {
-		errs[i] = s.Delete(ctx, d.Kind, d.Name, d.UID)
+		if d.Version == "" {
+			errs[i] = s.Delete(ctx, d.Kind, d.Name, d.UID)
+			continue
+		}
+		object := meta.NewObject(d.Kind)
+		*object.Meta() = meta.ObjectMeta{Name: d.Name, UID: d.UID, ResourceVersion: d.Version}
+		errs[i] = s.DeleteUnchanged(ctx, object)
 	}
 	return errs
 }

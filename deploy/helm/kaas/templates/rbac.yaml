@@ -4,10 +4,10 @@
 - apiGroups: [kaas.io]
   resources: [kafkatopics, kafkausers]
   verbs: [get, list, watch, create, patch, delete]
-# Brokers register schemas, and so write their status. Only a restore creates them.
+# Brokers register schemas, and so write their status. kaas apply and a restore write the rest.
 - apiGroups: [kaas.io]
   resources: [kafkaschemas]
-  verbs: [get, list, watch, create]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [kaas.io]
   resources: [kafkaschemas/status]
   verbs: [patch]
