@@ -19,7 +19,7 @@ const telemetryExpiryMs = 60_000
 // PushTelemetry (key 72), v0. It needs no ACL.
 //
 //   - An instance may push once per interval, once right after it got its subscription, and once
-//     more when it terminates.
+//     more when it terminates. Unlike in Kafka, a refused last push can be sent again.
 //   - A payload above telemetry.max.bytes gets TELEMETRY_TOO_LARGE. One that exceeds it after
 //     decompression gets INVALID_RECORD, as in Kafka, and so does one that cannot be read.
 //   - Values beyond a bound are dropped and counted. The push succeeds.
@@ -40,8 +40,10 @@ func (s *Service) push(c *client, request *kmsg.PushTelemetryRequest) kmsg.Respo
 		own = in.subscription
 		refusal := s.admit(in, request, now)
 		in.pace.mayGet = refusal == kerr.UnknownSubscriptionID || refusal == kerr.UnsupportedCompressionType
-		if in.pace.terminated = request.Terminating; request.Terminating {
+		if request.Terminating {
 			in.expires = now.Add(telemetryExpiryMs * time.Millisecond)
+		} else {
+			in.pace.terminated = false // as in Kafka, an instance that goes on is refused only once
 		}
 		return refusal
 	})
@@ -56,6 +58,7 @@ func (s *Service) push(c *client, request *kmsg.PushTelemetryRequest) kmsg.Respo
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	in.pace.terminated = request.Terminating
 	s.instances.store(in, pushed)
 	return pushAnswer(0)
 }

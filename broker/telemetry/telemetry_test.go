@@ -131,6 +131,28 @@ func TestPaceOfRequests(t *testing.T) {
 	f.send(&answer{}, kmsg.PushTelemetryRequest{}, kerr.InvalidRequest)
 }
 
+func TestRefusedLastPushCanBeSentAgain(t *testing.T) {
+	t.Parallel()
+	for refusal, request := range map[*kerr.Error]kmsg.PushTelemetryRequest{
+		kerr.UnknownSubscriptionID:      {SubscriptionID: 1},
+		kerr.UnsupportedCompressionType: {CompressionType: 9},
+		kerr.TelemetryTooLarge:          {Metrics: make([]byte, 101)},
+		kerr.InvalidRecord:              {Metrics: []byte{0xff}},
+	} {
+		f := newFixture(t, "telemetry.max.bytes=100")
+		a := f.get(meta.UUID{}, nil)
+		request.Terminating = true
+		f.send(a, request, refusal)
+		f.later(a)
+		f.send(a, request, refusal)
+		last := kmsg.PushTelemetryRequest{Terminating: true, Metrics: metricsData(gauge("app.a", 1))}
+		f.send(a, last, nil)
+		f.shows("value app.a 1")
+		f.send(a, last, kerr.InvalidRequest)
+		f.send(a, last, kerr.InvalidRequest)
+	}
+}
+
 func TestAnotherBrokerTakesThePush(t *testing.T) {
 	t.Parallel()
 	a, other := newFixture(t).get(meta.UUID{}, nil), newFixture(t)
