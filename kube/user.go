@@ -71,6 +71,8 @@ type UserReconciler struct {
 	// names the version that it follows. So all but the last are old when they are shown.
 	unseen map[string][]string
 	retry  map[string]bool // resource names whose write failed
+	// keysOfJAAS has, by resource name, the keys of the password in a JAAS line that could not be changed.
+	keysOfJAAS map[string]*auth.KeyRecord
 }
 
 // StartUsers begins to reconcile and does not wait for it: checking passwords is
@@ -79,7 +81,7 @@ func StartUsers(o UserOptions) *UserReconciler {
 	if o.Keys == nil {
 		o.Keys = NewSecretKeys(o.Store, o.Logger)
 	}
-	r := &UserReconciler{options: o, doomed: map[string]*meta.Secret{}}
+	r := &UserReconciler{options: o, doomed: map[string]*meta.Secret{}, keysOfJAAS: map[string]*auth.KeyRecord{}}
 	watched := []meta.Kind{meta.KindSecret, meta.KindUser}
 	maxBatch := 1 // a run of slow password checks must not hold up the other kind, or Close
 	if o.Passwords != nil {
@@ -200,6 +202,7 @@ func (r *UserReconciler) note(event meta.Event) []string {
 		if event.Type == meta.Deleted {
 			delete(r.users, name)
 			delete(r.unseen, name)
+			delete(r.keysOfJAAS, name)
 			r.options.Keys.forget(object.Metadata.UID)
 			if r.options.Passwords != nil {
 				r.options.Passwords.Forget(object.Metadata.UID)
@@ -416,10 +419,9 @@ func (r *UserReconciler) failed(ctx context.Context, resource string, err error)
 // generate makes a Secret with a new password. One that exists is never touched.
 func (r *UserReconciler) generate(ctx context.Context, user *meta.KafkaUser) (*meta.Secret, error) {
 	password := rand.Text() + rand.Text()
-	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
 	secret := &meta.Secret{APIVersion: meta.SecretAPIVersion, Kind: meta.KindSecret, Type: "Opaque", StringData: map[string]any{
-		"password":         password,
-		"sasl.jaas.config": fmt.Sprintf(`org.apache.kafka.common.security.scram.ScramLoginModule required username="%s" password="%s";`, quote(user.KafkaName()), password),
+		"password": password,
+		JAASKey:    JAASLine(user.KafkaName(), password),
 	}}
 	secret.Metadata = meta.ObjectMeta{Name: user.Metadata.Name, Namespace: user.Metadata.Namespace, Annotations: map[string]string{meta.UserAnnotation: user.Metadata.Name}}
 	stored, err := r.options.Store.Create(ctx, secret)

@@ -50,11 +50,13 @@ func (r *UserReconciler) reconcilePassword(ctx context.Context, user *meta.Kafka
 		}
 		return user, &refusal{"InvalidSecret", message}
 	}
+	previous := keys.last(user).record
 	password, err := keys.follow(user, name, text, !generated)
 	if err != nil {
 		return user, &refusal{"InvalidSecret", err.Error()}
 	}
 	password.report(user, status)
+	r.followJAAS(ctx, user, secret, text, previous)
 	spec, err := auth.ParseSpecKeys(user)
 	if err != nil {
 		return user, &refusal{"InvalidSpec", err.Error()}
@@ -82,8 +84,12 @@ func (r *UserReconciler) followFormerSecret(ctx context.Context, user *meta.Kafk
 	}
 	if text, ok := secret.Value(key); ok && text != "" {
 		// After an error the password is the former one. An accepted spec reports that error.
-		password, _ := r.options.Keys.follow(user, name, text, true)
+		previous := r.options.Keys.last(user).record
+		password, err := r.options.Keys.follow(user, name, text, true)
 		password.report(user, status)
+		if err == nil {
+			r.followJAAS(ctx, user, secret, text, previous)
+		}
 	}
 }
 

@@ -135,6 +135,8 @@ func checkRights(t *testing.T, env *kubeenv.Env) {
 		{"operator", "streams", "delete kafkatopics.kaas.io", "no"},
 		{"operator", "streams", "patch kafkausers.kaas.io", "no"},
 		{"operator", "streams", "update secrets/other", "no"},
+		{"operator", "shop", "patch secrets/other", "yes"},
+		{"operator", "default", "patch secrets/other", "no"},
 		{"operator", "default", "list secrets", "no"},
 	} {
 		args := append([]string{"auth", "can-i", "--namespace", c.namespace, "--as", "system:serviceaccount:streams:kaas-" + c.account},

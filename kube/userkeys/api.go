@@ -2,12 +2,14 @@ package userkeys
 
 import (
 	"context"
+	"encoding/json"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"kaas/internal/limits"
 	"kaas/meta"
@@ -35,6 +37,8 @@ type api interface {
 	getSecret(ctx context.Context, name objectName) (*secret, error)
 	// putSecret updates a Secret that has a resource version, and creates any other.
 	putSecret(ctx context.Context, s *secret) (*secret, error)
+	// setSecretKey changes one key of a Secret that still has the version of s, and returns the new version.
+	setSecretKey(ctx context.Context, s *secret, key string, value []byte) (version string, err error)
 	// userVersion reads a KafkaUser from the API server itself, not from a cache.
 	userVersion(ctx context.Context, name objectName) (uid string, generation int64, err error)
 	// watchSecret reports each version of one Secret until ctx ends. It does not report deletions.
@@ -79,6 +83,24 @@ func (a apiServer) putSecret(ctx context.Context, s *secret) (*secret, error) {
 		return nil, err
 	}
 	return toSecret(object)
+}
+
+func (a apiServer) setSecretKey(ctx context.Context, s *secret, key string, value []byte) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, limits.SecretRequestTimeout)
+	defer cancel()
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]string{"resourceVersion": s.ResourceVersion},
+		"data":     map[string][]byte{key: value},
+	})
+	if err != nil {
+		return "", err
+	}
+	secrets := a.Client.Dynamic.Resource(secretResource).Namespace(s.Namespace)
+	object, err := secrets.Patch(ctx, s.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+	if err != nil {
+		return "", err
+	}
+	return object.GetResourceVersion(), nil
 }
 
 func (a apiServer) userVersion(ctx context.Context, name objectName) (string, int64, error) {

@@ -12,8 +12,8 @@ import (
 	"kaas/kube"
 )
 
-// Keeper is the operator's kube.UserPasswords. It creates password Secrets and never updates or
-// deletes one; Kubernetes collects a generated Secret with its owner.
+// Keeper is the operator's kube.UserPasswords. It creates password Secrets, and changes only the JAAS
+// line of a generated one. Kubernetes collects a generated Secret with its owner.
 //
 // For a user it writes the generated Secret, then the keys, and the reconciler writes the status
 // last. Each step can be told from what is stored, so the operator may be killed between any two.

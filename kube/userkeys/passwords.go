@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -168,10 +167,9 @@ func (k *Keeper) generate(ctx context.Context, u *subject) (*secret, error) {
 		}
 	}
 	password := rand.Text() + rand.Text()
-	quoted := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(u.KafkaName())
 	generated := &secret{ObjectMeta: k.newMetadata(u.known.secret), Type: "Opaque", Data: map[string][]byte{
-		"password":         []byte(password),
-		"sasl.jaas.config": fmt.Appendf(nil, `org.apache.kafka.common.security.scram.ScramLoginModule required username="%s" password="%s";`, quoted, password),
+		"password":   []byte(password),
+		kube.JAASKey: []byte(kube.JAASLine(u.KafkaName(), password)),
 	}}
 	generated.Annotations = map[string]string{meta.UserAnnotation: u.object.name}
 	// BlockOwnerDeletion would need a permission for the user's finalizers.
@@ -193,6 +191,7 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 	if password == "" {
 		return problem(reasonInvalidSecret, "Secret %s has no value under %.100q", source.Name, u.known.key), nil
 	}
+	previous := derived
 	if edited := derived != nil && !derived.Credential().Matches(password); edited || derived == nil {
 		if edited {
 			// An edit supersedes the keys that the spec has by now, which the watch may not have shown.
@@ -220,6 +219,10 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 		tagged := *derived
 		tagged.User, derived = u.object.tag(), &tagged
 	}
+	note, err := k.followJAAS(ctx, u, source, previous)
+	if err != nil {
+		return kube.PasswordState{}, err
+	}
 	if derived != u.shard.records[u.Metadata.UID] || u.shard.incomplete {
 		if err := k.put(ctx, u, derived); err != nil {
 			return kube.PasswordState{}, err
@@ -228,7 +231,7 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 	if u.formerUID != "" {
 		k.Forget(u.formerUID)
 	}
-	state := kube.PasswordState{Secret: source.Name}
+	state := kube.PasswordState{Secret: source.Name, Message: note}
 	// The spec's keys are not compared with the password: the result would let a writer of
 	// KafkaUsers test guesses against any Secret.
 	if u.specWins(derived) {

@@ -19,7 +19,7 @@ const adopterAnnotation = "kaas.io/user-uid"
 
 // adopt reports whether a Secret without owners is the generated Secret of this user.
 //
-// The operator may not change Secrets, so it cannot make the user the owner, and the Secret
+// The operator leaves a Secret's metadata alone, so the user does not become the owner, and the Secret
 // outlives the user. A marker Secret names the first user that adopts it. Without that, a later
 // user of the same name would get the password of a deleted one.
 func (k *Keeper) adopt(ctx context.Context, u *subject, source *secret) (bool, error) {

@@ -80,7 +80,7 @@ func newInstallationIn(t *testing.T, env *kubeenv.Env, name, namespace string, o
 	for command, rules := range map[string][]kubeenv.Rule{
 		"broker": {rule("", "secrets", "get list watch", keySecrets...), leases, rule("kaas.io", kinds, "get list watch create patch delete")},
 		"operator": {
-			rule("", "secrets", "update", keySecrets...), leases, rule("", "secrets", "get list watch create"),
+			rule("", "secrets", "update", keySecrets...), leases, rule("", "secrets", "get list watch create patch"),
 			rule("kaas.io", kinds, "get list watch"), rule("kaas.io", strings.ReplaceAll(kinds+" ", " ", "/status "), "update patch"),
 			rule("kaas.io", "kafkaclusters", "create patch"), rule("", "events", "create patch"), rule("events.k8s.io", "events", "create patch"),
 		},

@@ -44,6 +44,15 @@ func TestPasswordsOfAUser(t *testing.T) {
 	grantAndLimit(c, "alice", generated)
 	checkNothingSecretIsVisible(c, generated, "first-of-bob", "second-of-bob")
 
+	c.kubectl(ns, "patch", "secret", "alice", "-p", `{"stringData": {"password": "edited"}}`)
+	c.awaitLogin("alice", "edited")
+	line := c.kubectl(ns, "get", "secret", "alice", "-o", `go-template={{index .data "sasl.jaas.config" | base64decode}}`)
+	if !strings.Contains(line, `username="alice" password="edited";`) {
+		t.Errorf("after an edit of the password, the JAAS line is %s", line)
+	}
+	c.kubectl(ns, "patch", "secret", "alice", "-p", `{"stringData": {"password": "`+generated+`"}}`)
+	c.awaitLogin("alice", generated)
+
 	altered, err := c.admin().AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "bob", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "altered"}})
 	must(t, errors.Join(err, altered.Error()))
 	if !c.logsIn("bob", "altered") {

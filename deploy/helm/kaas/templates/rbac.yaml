@@ -18,10 +18,10 @@
 - apiGroups: [kaas.io]
   resources: [kafkatopics/status, kafkausers/status]
   verbs: [patch]
-# Users' passwords. The operator creates a missing Secret and never changes one.
+# Users' passwords. The operator creates a missing Secret, and patches only the sasl.jaas.config that it has generated.
 - apiGroups: [""]
   resources: [secrets]
-  verbs: [get, list, watch, create]
+  verbs: [get, list, watch, create, patch]
 - apiGroups: [""]
   resources: [events]
   verbs: [create, patch]
