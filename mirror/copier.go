@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kaas/auth/expiry"
 	"kaas/internal/budget"
 	"kaas/internal/clock"
 	"kaas/internal/parallel"
@@ -91,6 +92,8 @@ type Copier struct {
 	unrelated atomic.Pointer[map[*partition]string] // see judgePromoted
 	listed    atomic.Pointer[[]string]              // the source's selected topics, while in charge
 	newIDs    atomic.Pointer[map[string]meta.UUID]  // of the last CreateTopics
+	// loaded is the latest usable version of the client file.
+	loaded atomic.Pointer[source]
 	// responsive is the source, if it has responded in the last round.
 	responsive atomic.Pointer[source]
 
@@ -127,6 +130,7 @@ func New(o Options) (*Copier, error) {
 	if c.first, err = loadSource(o.Config.MirrorSourceConfig); err != nil {
 		return nil, err
 	}
+	c.loaded.Store(c.first)
 	c.summarize(func(r *report.Report) { r.Source, r.Problem = c.first.address, notAsked })
 	return c, nil
 }
@@ -144,6 +148,9 @@ func (c *Copier) Start(storage Storage) {
 		c.running.Go(func() { c.followSource(ctx) })
 	}
 }
+
+// Certificates returns those of the client file. It needs mirror.source.config.
+func (c *Copier) Certificates() []expiry.Certificate { return c.loaded.Load().file.Certificates() }
 
 // Started reports whether Start was called.
 func (c *Copier) Started() bool { return c.storage.Load() != nil }

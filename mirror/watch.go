@@ -67,6 +67,7 @@ func (c *Copier) followSource(ctx context.Context) {
 	}
 	for s := c.first; s != nil; {
 		s.memory = memory
+		c.loaded.Store(s)
 		c.o.Logger.Info("mirroring", "source", s.address, "topics", c.o.Config.MirrorTopics)
 		for _, warning := range s.file.Warnings {
 			c.o.Logger.Warn("mirror.source.config has a problem", "problem", warning)

@@ -59,6 +59,8 @@ var Families = []Family{
 	{"kaas_connections_rate_delayed_total", KindCounter, nil, "Connections that had to wait because of max.connection.creation.rate.", ""},
 	{"kaas_connections_rate_refused_total", KindCounter, nil, "Connections closed because of the connection_creation_rate quota of their address.", ""},
 	{"kaas_tls_handshakes_failed_total", KindCounter, nil, "TLS handshakes on the Kafka listeners that failed, timed out or gave way to a new connection.", ""},
+	{"kaas_certificate_expiry_timestamp_seconds", KindGauge, []string{"holder", "store", "certificate"}, "With TLS: Unix time at which a certificate in a key store or trust store expires.", ""},
+	{"kaas_certificate_overdue_timestamp_seconds", KindGauge, []string{"holder", "store", "certificate"}, "With TLS: Unix time from which the renewal of a certificate is overdue. That is 30 days before it expires, or a quarter of its lifetime if that is less.", ""},
 	{"kaas_received_bytes_total", KindCounter, nil, "Bytes received from clients.", "kafka.server:type=socket-server-metrics incoming-byte-total"},
 	{"kaas_sent_bytes_total", KindCounter, nil, "Bytes sent to clients.", "kafka.server:type=socket-server-metrics outgoing-byte-total"},
 	{"kaas_outbound_bytes", KindGauge, nil, "Bytes of completed responses that wait to be sent.", ""},

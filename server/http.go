@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"kaas/auth/expiry"
 	"kaas/auth/tlsconfig"
 	"kaas/meta/config"
 	"kaas/obs"
@@ -78,6 +79,12 @@ func startHTTP(cfg *config.Broker, health *obs.Health, registry *obs.Registry, l
 		}
 	}()
 	return h, nil
+}
+
+func (h *httpServer) watchCertificates(monitor *expiry.Monitor) {
+	if listener := h.logins.certificates; listener != nil {
+		monitor.Watch("http", listener.Certificates)
+	}
 }
 
 func newHTTPServer(handler http.Handler, connections *httpConnections, logger *slog.Logger) *http.Server {
@@ -161,6 +168,7 @@ func (s *Server) startHTTP(context.Context) (err error) {
 	s.http, err = startHTTP(s.config, s.health, s.registry, s.logger)
 	if s.http != nil {
 		s.http.connections.countIn(s.memory.Connections)
+		s.http.watchCertificates(s.certificates)
 	}
 	if err == nil {
 		s.onStop("http.address", s.http.stop)

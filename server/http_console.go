@@ -81,6 +81,7 @@ func (s *Server) openRegistry(context.Context) (err error) {
 	s.console.registry, warnings, err = serde.Open(s.config.SchemaRegistry())
 	if s.console.registry != nil {
 		s.console.registry.RunInBroker(&s.memory, s.logger)
+		s.certificates.Watch("schema registry client", s.console.registry.Certificates)
 	}
 	for _, warning := range warnings {
 		s.logger.Warn("the schema registry's TLS settings have a problem", "problem", warning)

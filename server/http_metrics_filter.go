@@ -14,6 +14,7 @@ var openLabels = []string{
 	"api", "code", "coordinator", "dir", "error", "go", "kind", "le", "level", "limit", "operation",
 	"partition", "phase", "pool", "protocol", "quota", "ready", "reason", "resource", "resource_type",
 	"result", "share", "site", "state", "status", "type", "verb", "version", "volume",
+	"certificate", "holder", "store",
 }
 
 // namingLabels are the labels whose values come from clients or resources, with the type of resource

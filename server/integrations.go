@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"kaas/auth"
+	"kaas/auth/expiry"
 	"kaas/cluster/assignment"
 	"kaas/internal/objstore"
 	"kaas/kube/cache"
@@ -21,6 +22,8 @@ type Kubernetes interface {
 	Namespace() string
 	// OpenResources opens the store of custom resources, and registers the client's metrics.
 	OpenResources(*obs.Registry) (cache.RemoteStore, error)
+	// Certificates returns a function that lists those of the client.
+	Certificates() func() []expiry.Certificate
 	// UserKeys reads the SCRAM keys that the operator derives, and keeps a copy in file.
 	UserKeys(file string) auth.DerivedKeys
 	// ExpectedCluster returns what the Leases remember of the cluster's volumes.

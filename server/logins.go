@@ -114,6 +114,7 @@ func (s *Server) mechanismsOf(l *logins, listener string) (m *sasl.Mechanisms, e
 			return nil, err
 		}
 		l.bearers[listener], l.validators[listener] = sasl.NewBearer(validator), validator
+		s.certificates.Watch("oauth "+listener, validator.Certificates)
 	}
 	m.Bearer = l.bearers[listener]
 	return m, nil

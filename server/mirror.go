@@ -29,6 +29,9 @@ func (s *Server) openMirror(context.Context) (err error) {
 		Config: s.config, Logger: s.logger, Images: s.images, Cluster: s.mirrorCluster, Memory: s.memory,
 		Logs: s.mirroredLogs, AllLogs: s.allLogs, EpochsRaised: s.leaderEpochsRaised, InCharge: s.inCharge,
 	})
+	if err == nil && s.config.MirrorSourceConfig != "" {
+		s.certificates.Watch("mirror", s.mirror.Certificates)
+	}
 	return err
 }
 

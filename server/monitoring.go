@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"kaas/auth/expiry"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -23,6 +24,8 @@ type MonitoringOptions struct {
 	Logger    *slog.Logger
 	Version   string
 	Profiler  Profiler
+	// KubernetesCertificates lists those of the client of the API server.
+	KubernetesCertificates func() []expiry.Certificate
 }
 
 // StartMonitoring opens http.address and starts the profiler, as far as they are configured.
@@ -34,7 +37,11 @@ func StartMonitoring(ctx context.Context, o MonitoringOptions) (*Monitoring, err
 		return nil, err
 	}
 	m.onStop("http.address", http.stop)
+	certificates := expiry.NewMonitor(o.Logger)
+	m.onStop("the watch of certificates", certificates.Start(o.Registry))
+	certificates.Watch("kubernetes", o.KubernetesCertificates)
 	if http != nil {
+		http.watchCertificates(certificates)
 		o.Logger.Info("serving /healthz, /readyz and /metrics", slog.String("http", http.addr.String()))
 	}
 	labels := profileLabels(o.Config, o.Config.KubernetesCluster(), o.Version)

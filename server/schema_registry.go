@@ -141,6 +141,7 @@ func (s *Server) listenForSchemas(context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%s has https: %w", config.RegistryListenersKey, err)
 		}
+		s.certificates.Watch("schema registry", sockets.certificates.Certificates)
 		s.onStop("the TLS files of the schema registry", watchTLS(sockets.certificates))
 	}
 	for _, address := range addresses {

@@ -11,6 +11,7 @@ import (
 	"kaas/admin"
 	"kaas/archive/backup"
 	"kaas/auth"
+	"kaas/auth/expiry"
 	"kaas/auth/quota"
 	"kaas/broker"
 	"kaas/cluster/controller"
@@ -69,6 +70,9 @@ type Server struct {
 	console  consoleFeeds
 	profiler Profiler
 	embedded bool // the process belongs to a test, and is left as it is
+	// certificates watches those of all components. kubernetes is nil outside cluster mode.
+	certificates *expiry.Monitor
+	kubernetes   Kubernetes
 	// wrapResources lets a test intercept calls to the resource store.
 	wrapResources func(meta.ResourceStore) meta.ResourceStore
 
@@ -137,6 +141,7 @@ func New(o Options) *Server {
 		health: &obs.Health{}, registry: obs.NewRegistry(), images: &meta.Images{}, ended: make(chan error, 1),
 	}
 	s.embedded = o.embedded
+	s.certificates, s.kubernetes = expiry.NewMonitor(o.Logger), o.Kubernetes
 	s.mountOf = systemMount
 	s.bucketOpener = o.OpenBucket
 	s.profiler = o.Profiler
@@ -159,6 +164,7 @@ func (s *Server) Start(ctx context.Context) error {
 	budgetMetrics(s.registry, &s.memory)
 	s.registry.Collect(addContainedPanics)
 	for _, step := range []func(context.Context) error{
+		s.watchCertificates,
 		s.compilePolicies,
 		s.checkSchemaRegistry,
 		s.chooseSchemaPorts,

@@ -22,6 +22,15 @@ func (t *tlsListeners) all() map[string]*tlsconfig.Listener {
 	return nil
 }
 
+// watchCertificates comes before the steps that load certificates, each of which adds its own.
+func (s *Server) watchCertificates(context.Context) error {
+	s.onStop("the watch of certificates", s.certificates.Start(s.registry))
+	if s.kubernetes != nil {
+		s.certificates.Watch("kubernetes", s.kubernetes.Certificates())
+	}
+	return nil
+}
+
 // startTLS reads the stores. It runs after the dynamic configuration is loaded, which may name
 // other files than server.properties does.
 func (s *Server) startTLS() error {
@@ -35,6 +44,7 @@ func (s *Server) startTLS() error {
 			return err
 		}
 		byName[l.Name] = listener
+		s.certificates.Watch("listener "+l.Name, listener.Certificates)
 		s.onStop("the TLS files of "+l.Name, watchTLS(listener))
 	}
 	s.tls.byName.Store(&byName)

@@ -2,9 +2,12 @@ package httpstore
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"time"
+
+	"kaas/auth/expiry"
 )
 
 const (
@@ -20,6 +23,10 @@ func (l Limits) ConfigureTransport(t *http.Transport) {
 	t.MaxIdleConnsPerHost, t.IdleConnTimeout = idleConnections, l.StallTime*3/4
 	t.ForceAttemptHTTP2, t.Protocols = false, new(http.Protocols)
 	t.Protocols.SetHTTP1(true) // with one request on a connection, a silent connection is a stalled request
+	if t.TLSClientConfig == nil {
+		t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	t.TLSClientConfig.VerifyConnection = expiry.NoteConnection
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, network, address)
 		if err != nil {

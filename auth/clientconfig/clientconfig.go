@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"kaas/auth/expiry"
 	"kaas/auth/tlsconfig"
 	"kaas/meta/config"
 )
@@ -34,6 +35,7 @@ type Config struct {
 	Warnings []string
 
 	tls        *tlsconfig.Client
+	issuerTLS  *tlsconfig.Client
 	login      httpLogin
 	path       string
 	properties map[string]string
@@ -65,6 +67,11 @@ func LoadWith(path string, overrides map[string]string) (c Config, err error) {
 		return Config{}, fmt.Errorf("%s: %w", c.path, err)
 	}
 	return c, nil
+}
+
+// Certificates returns those for the brokers and for the issuer of tokens.
+func (c Config) Certificates() []expiry.Certificate {
+	return slices.Concat(c.tls.Certificates(), c.issuerTLS.Certificates())
 }
 
 // RegistryProperties are those of the schema registry.

@@ -108,6 +108,7 @@ func (c *Config) tokenSource(options, issuerTLS map[string]string) (func(context
 		for _, warning := range issuer.Warnings {
 			c.warnf("sasl.jaas.config: %s", warning)
 		}
+		c.issuerTLS = issuer
 		transport.TLSClientConfig = issuer.For(endpoint.Hostname())
 	}
 	client := &http.Client{Transport: transport, Timeout: limits.ClientConnectTimeout, CheckRedirect: func(next *http.Request, via []*http.Request) error {

@@ -3,7 +3,6 @@ package oauth
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +24,8 @@ type source struct {
 	location  string
 	client    *http.Client
 	tokenFile string
+	// tls is nil with the default settings.
+	tls *tlsconfig.Client
 }
 
 func newSource(o Options) (*source, error) {
@@ -42,8 +43,11 @@ func newSource(o Options) (*source, error) {
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: limits.JWKSBytes}
 	if u.Scheme == "https" {
-		if transport.TLSClientConfig, err = issuerTLS(o, u.Hostname()); err != nil {
+		if s.tls, err = issuerTLS(o); err != nil {
 			return nil, err
+		}
+		if s.tls != nil {
+			transport.TLSClientConfig = s.tls.For(u.Hostname())
 		}
 	}
 	// A redirect could lead from https to http, or take the bearer token elsewhere.
@@ -53,7 +57,7 @@ func newSource(o Options) (*source, error) {
 }
 
 // issuerTLS returns nil, which selects the defaults, if nothing is set.
-func issuerTLS(o Options, host string) (*tls.Config, error) {
+func issuerTLS(o Options) (*tlsconfig.Client, error) {
 	const caKey, storeKey = "sasl.oauthbearer.jwks.endpoint.ca.location", "ssl.truststore.location"
 	settings, origin := map[string]string{}, "sasl.jaas.config"
 	maps.Copy(settings, o.JAASOptions)
@@ -75,7 +79,7 @@ func issuerTLS(o Options, host string) (*tls.Config, error) {
 	for _, warning := range client.Warnings {
 		o.Logger.Warn("check the TLS configuration", "reason", origin+": "+warning)
 	}
-	return client.For(host), nil
+	return client, nil
 }
 
 func (s *source) read(ctx context.Context) ([]byte, error) {

@@ -13,6 +13,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+
+	"kaas/auth/expiry"
 )
 
 // Options are the sasl.oauthbearer.* keys of a listener.
@@ -65,6 +67,9 @@ func Start(o Options) (*Validator, error) {
 	}
 	return &Validator{o, keys}, nil
 }
+
+// Certificates returns those with which the key set is fetched.
+func (v *Validator) Certificates() []expiry.Certificate { return v.keys.source.tls.Certificates() }
 
 // Close stops refreshing the keys.
 func (v *Validator) Close() { v.keys.close() }

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"net"
 	"strings"
+
+	"kaas/auth/expiry"
 )
 
 const identificationKey = "ssl.endpoint.identification.algorithm"
@@ -23,6 +25,7 @@ type Client struct {
 	// Warnings name what was left out of the stores and settings.
 	Warnings  []string
 	config    *tls.Config
+	chains    []expiry.Certificate
 	trust     trust
 	checkHost bool
 }
@@ -57,7 +60,8 @@ func NewClient(properties map[string]string) (*Client, error) {
 	if algorithm != "" && !strings.EqualFold(algorithm, "https") {
 		return nil, errors.New(identificationKey + " must be https or empty")
 	}
-	return &Client{Warnings: c.warnings, config: c.config, trust: c.trust, checkHost: !set || algorithm != ""}, nil
+	c.describeStores()
+	return &Client{Warnings: c.warnings, config: c.config, chains: c.chains, trust: c.trust, checkHost: !set || algorithm != ""}, nil
 }
 
 // NewHTTPSClient reads the ssl.* options of a JAAS line, which hold for the issuer of tokens.

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kaas/auth/expiry"
 )
 
 // tlsFilePoll is how often the stores are read again. Polling also sees replaced symbolic
@@ -53,6 +55,7 @@ func (in input) equal(other input) bool { return reflect.DeepEqual(in, other) }
 // loaded is a working configuration. It is immutable.
 type loaded struct {
 	config   *tls.Config
+	chains   []expiry.Certificate
 	trust    trust
 	rules    Rules
 	warnings []string
@@ -160,6 +163,7 @@ func (l *Listener) reload() {
 		l.logger.Error("the new TLS configuration is not usable; the previous one stays in use", slog.Any("error", err))
 		return
 	}
+	next.trust.authorities.Inherit(l.current.Load().trust.authorities)
 	l.use(next)
 	l.logger.Info("reloaded the TLS configuration",
 		slog.String("subject", next.leaf().Subject.String()), slog.Time("notAfter", next.leaf().NotAfter))
@@ -216,5 +220,6 @@ func load(in input) (*loaded, error) {
 		c.checkAuthorities(o)
 		c.config.ClientCAs = c.trust.pool // clients choose their certificate by these names
 	}
+	c.describeStores()
 	return c, nil
 }

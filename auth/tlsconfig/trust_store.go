@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"kaas/auth/expiry"
 )
 
 // loadTrustStore takes what Java trusts: the certificate entries, and each key's own certificate.
@@ -61,6 +63,7 @@ func (c *loaded) loadTrustStore(o options, f files) (err error) {
 		c.warnf("%s: %s", source, text)
 	}
 	c.trust.pool = poolOf(c.trust.certificates)
+	c.trust.authorities = expiry.NewAuthorities(c.trust.certificates)
 	return nil
 }
 

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"kaas/auth/expiry"
 )
 
 // tlsChainSignatures bounds the signatures that are checked for a peer whose chain crypto/x509
@@ -21,6 +23,7 @@ const tlsChainSignatures = 20
 type trust struct {
 	certificates []*x509.Certificate
 	pool         *x509.CertPool
+	authorities  *expiry.Authorities
 }
 
 func poolOf(certificates []*x509.Certificate) *x509.CertPool {
@@ -44,6 +47,10 @@ func (t trust) verify(shown []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x
 	if err != nil {
 		return nil, &tls.CertificateVerificationError{UnverifiedCertificates: shown, Err: err}
 	}
+	if t.pool == nil {
+		expiry.VerifiedByEnvironment(chains)
+	}
+	t.authorities.Verified(chains)
 	return chains, nil
 }
 

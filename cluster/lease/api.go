@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"kaas/auth"
+	"kaas/auth/expiry"
 	"kaas/cluster/assignment"
 	"kaas/kube/apistore"
 	"kaas/kube/cache"
@@ -34,6 +35,8 @@ func (a API) OpenResources(metrics *obs.Registry) (cache.RemoteStore, error) {
 	a.Client.RegisterMetrics(metrics)
 	return store, nil
 }
+
+func (a API) Certificates() func() []expiry.Certificate { return a.Client.Certificates() }
 
 func (a API) UserKeys(file string) auth.DerivedKeys {
 	options := userkeys.Options{

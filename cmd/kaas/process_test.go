@@ -371,7 +371,7 @@ func TestMetricsAreComplete(t *testing.T) {
 		if strings.HasPrefix(f.Name, "kaas_controller_") || strings.HasPrefix(f.Help, "Cluster mode:") {
 			continue // e2e/kubernetes/brokers scrapes these
 		}
-		if strings.HasPrefix(f.Help, "With a bucket:") || strings.HasPrefix(f.Help, "Mirroring:") || strings.HasPrefix(f.Help, "Schema registry:") {
+		if strings.HasPrefix(f.Help, "With TLS:") || strings.HasPrefix(f.Help, "With a bucket:") || strings.HasPrefix(f.Help, "Mirroring:") || strings.HasPrefix(f.Help, "Schema registry:") {
 			continue // the tests of server scrape these
 		}
 		if slices.Contains(f.Labels, "client_instance_id") {

@@ -32,7 +32,7 @@ type BuiltIn struct {
 // BuiltInClient does not connect yet. It leaves out the login in the properties, which is meant for
 // the hosts of schema.registry.url.
 func (c Connection) BuiltInClient(b BuiltIn) (_ *sr.Client, warnings []string, _ error) {
-	transport, warnings, err := newTransport(c.Properties)
+	transport, stores, err := newTransport(c.Properties)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -43,7 +43,7 @@ func (c Connection) BuiltInClient(b BuiltIn) (_ *sr.Client, warnings []string, _
 		}
 	}
 	client, err := c.newClient(b.URLs, &builtInTransport{BuiltIn: b, next: transport})
-	return client, warnings, err
+	return client, warningsOf(stores), err
 }
 
 // builtInTransport logs in, and makes sure that each address belongs to the cluster. A container's

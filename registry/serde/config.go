@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"kaas/auth/expiry"
 	"kaas/auth/tlsconfig"
 	"kaas/internal/limits"
 )
@@ -25,8 +26,21 @@ const keyPrefix = "schema.registry."
 // Open makes a registry from the properties of Confluent's serializers, without connecting. It returns
 // nil if they have no schema.registry.url. Errors never quote a secret.
 func Open(properties map[string]string) (r *Registry, warnings []string, err error) {
-	client, warnings, err := Connection{Properties: properties}.Client()
-	return New(client), warnings, err
+	client, stores, err := Connection{Properties: properties}.open()
+	if r = New(client); r != nil {
+		r.tls = stores
+	}
+	return r, warningsOf(stores), err
+}
+
+// Certificates returns those of the schema.registry.ssl.* properties.
+func (r *Registry) Certificates() []expiry.Certificate { return r.tls.Certificates() }
+
+func warningsOf(stores *tlsconfig.Client) []string {
+	if stores == nil {
+		return nil
+	}
+	return stores.Warnings
 }
 
 // New returns a registry that downloads with the client, or nil without one.
@@ -63,6 +77,12 @@ func (c Connection) InheritsLogin() bool {
 
 // Client does not connect yet. It is nil if the properties have no schema.registry.url.
 func (c Connection) Client() (_ *sr.Client, warnings []string, _ error) {
+	client, stores, err := c.open()
+	return client, warningsOf(stores), err
+}
+
+// open also returns the TLS settings, or nil if there are none.
+func (c Connection) open() (*sr.Client, *tlsconfig.Client, error) {
 	urls, userInfo, err := parseURLs(c.Properties[keyPrefix+"url"])
 	if len(urls) == 0 {
 		return nil, nil, err
@@ -71,12 +91,12 @@ func (c Connection) Client() (_ *sr.Client, warnings []string, _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	transport, warnings, err := newTransport(c.Properties)
+	transport, stores, err := newTransport(c.Properties)
 	if err != nil {
 		return nil, nil, err
 	}
 	client, err := c.newClient(urls, transport, login...)
-	return client, warnings, err
+	return client, stores, err
 }
 
 // login takes the name and password that a URL had.
@@ -132,7 +152,7 @@ func parseURLs(list string) (urls []string, login string, _ error) {
 	return urls, login, nil
 }
 
-func newTransport(properties map[string]string) (*http.Transport, []string, error) {
+func newTransport(properties map[string]string) (*http.Transport, *tlsconfig.Client, error) {
 	settings := map[string]string{}
 	for key, value := range properties {
 		if name, ok := strings.CutPrefix(key, keyPrefix+"ssl."); ok && value != "" {
@@ -152,7 +172,7 @@ func newTransport(properties map[string]string) (*http.Transport, []string, erro
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		return client.Dial(ctx, &net.Dialer{Timeout: limits.RegistryTimeout}, address)
 	}
-	return &http.Transport{DialTLSContext: dial, IdleConnTimeout: limits.RegistryTimeout}, client.Warnings, nil
+	return &http.Transport{DialTLSContext: dial, IdleConnTimeout: limits.RegistryTimeout}, client, nil
 }
 
 // boundedTransport limits the size of responses.

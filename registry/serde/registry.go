@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"kaas/auth/tlsconfig"
 	shares "kaas/internal/budget"
 	"kaas/internal/contain"
 	"kaas/internal/jsontree"
@@ -81,6 +82,7 @@ type Decoded struct {
 // Registry caches schemas. It is safe for concurrent use.
 type Registry struct {
 	client *sr.Client
+	tls    *tlsconfig.Client // nil without TLS settings
 	// slots has an element for each download, and asking for each question about a subject.
 	slots    chan struct{}
 	asking   chan struct{}

@@ -82,7 +82,7 @@ func (o *Operator) Health() *obs.Health { return o.health }
 func (o *Operator) Run(ctx context.Context) error {
 	monitoring, err := server.StartMonitoring(ctx, server.MonitoringOptions{
 		Component: "operator", Config: o.config, Health: o.health, Registry: o.registry, Logger: o.logger, Version: o.version,
-		Profiler: profiling.Start,
+		Profiler: profiling.Start, KubernetesCertificates: o.client.Certificates(),
 	})
 	if err != nil {
 		return err
