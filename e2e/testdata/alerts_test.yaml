@@ -639,3 +639,73 @@ tests:
       - alertname: KaasMemoryShareFull
         eval_time: 30m
         exp_alerts: []
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_certificate_expiry_timestamp_seconds{job="kaas",instance="a",holder="http",store="key",certificate="five-days"}', values: '432000x40'}
+      - {series: 'kaas_certificate_overdue_timestamp_seconds{job="kaas",instance="a",holder="http",store="key",certificate="five-days"}', values: '-2160000x40'}
+      - {series: 'kaas_certificate_expiry_timestamp_seconds{job="kaas",instance="a",holder="http",store="key",certificate="two-days"}', values: '172800x40'}
+      - {series: 'kaas_certificate_overdue_timestamp_seconds{job="kaas",instance="a",holder="http",store="key",certificate="two-days"}', values: '-2419200x40'}
+      - {series: 'kaas_certificate_expiry_timestamp_seconds{job="kaas",instance="a",holder="http",store="key",certificate="expired"}', values: '60x40'}
+      - {series: 'kaas_certificate_overdue_timestamp_seconds{job="kaas",instance="a",holder="http",store="key",certificate="expired"}', values: '-2592000x40'}
+    alert_rule_test:
+      - alertname: KaasCertificateOverdue
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kaas, instance: a, holder: http, store: key, certificate: five-days}
+            exp_annotations: {summary: "The certificate five-days of http on a has not been renewed."}
+          - exp_labels: {severity: warning, job: kaas, instance: a, holder: http, store: key, certificate: two-days}
+            exp_annotations: {summary: "The certificate two-days of http on a has not been renewed."}
+          - exp_labels: {severity: warning, job: kaas, instance: a, holder: http, store: key, certificate: expired}
+            exp_annotations: {summary: "The certificate expired of http on a has not been renewed."}
+      - alertname: KaasCertificateExpiring
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kaas, instance: a, holder: http, store: key, certificate: two-days}
+            exp_annotations: {summary: "The certificate two-days of http on a is about to expire, or has expired."}
+          - exp_labels: {severity: critical, job: kaas, instance: a, holder: http, store: key, certificate: expired}
+            exp_annotations: {summary: "The certificate expired of http on a is about to expire, or has expired."}
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_certificate_expiry_timestamp_seconds{job="kaas",instance="a",holder="http",store="key",certificate="a-year"}', values: '31536000x40'}
+      - {series: 'kaas_certificate_overdue_timestamp_seconds{job="kaas",instance="a",holder="http",store="key",certificate="a-year"}', values: '28944000x40'}
+      - {series: 'kaas_certificate_expiry_timestamp_seconds{job="kaas",instance="a",holder="http",store="key",certificate="an-hour"}', values: '3000x40'}
+      - {series: 'kaas_certificate_overdue_timestamp_seconds{job="kaas",instance="a",holder="http",store="key",certificate="an-hour"}', values: '2100x40'}
+    alert_rule_test:
+      - alertname: KaasCertificateOverdue
+        eval_time: 30m
+        exp_alerts: []
+      - alertname: KaasCertificateExpiring
+        eval_time: 30m
+        exp_alerts: []
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_partitions{job="kaas",namespace="n",pod="kaas-0"}', values: '3x25 stale'}
+      - {series: 'kube_pod_info{job="state",namespace="n",pod="kaas-0",node="a"}', values: '1x40'}
+      - {series: 'kube_pod_info{job="state",namespace="n",pod="other",node="a"}', values: '1x40'}
+      - {series: 'kube_node_status_condition{job="state",node="a",condition="Ready",status="true"}', values: '1x25 0x15'}
+    alert_rule_test:
+      - alertname: KaasNodeLost
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: "n", pod: kaas-0, node: a}
+            exp_annotations: {summary: "No broker runs, and kaas-0 waits for the lost node a."}
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_partitions{job="kaas",namespace="n",pod="kaas-0"}', values: '3x40'}
+      - {series: 'kube_pod_info{job="state",namespace="n",pod="kaas-0",node="a"}', values: '1x40'}
+      - {series: 'kube_pod_info{job="state",namespace="n",pod="other",node="a"}', values: '1x40'}
+      - {series: 'kube_node_status_condition{job="state",node="a",condition="Ready",status="true"}', values: '0x40'}
+    alert_rule_test:
+      - alertname: KaasNodeLost
+        eval_time: 30m
+        exp_alerts: []
+  - interval: 1m
+    input_series:
+      - {series: 'kaas_partitions{job="kaas",namespace="n",pod="kaas-0"}', values: '3x25 stale'}
+      - {series: 'kube_pod_info{job="state",namespace="n",pod="kaas-0",node="a"}', values: '1x40'}
+      - {series: 'kube_pod_info{job="state",namespace="n",pod="other",node="a"}', values: '1x40'}
+      - {series: 'kube_node_status_condition{job="state",node="a",condition="Ready",status="true"}', values: '1x40'}
+    alert_rule_test:
+      - alertname: KaasNodeLost
+        eval_time: 30m
+        exp_alerts: []

@@ -212,6 +212,7 @@ broker:
   podAnnotations: {}
   podLabels: {}
   nodeSelector: {}
+  # The chart adds 30 s for node.kubernetes.io/not-ready and unreachable, unless these cover that taint.
   tolerations: []
   affinity: {}
   priorityClassName: ""
@@ -234,6 +235,7 @@ operator:
   podAnnotations: {}
   podLabels: {}
   nodeSelector: {}
+  # The chart adds 30 s for node.kubernetes.io/not-ready and unreachable, unless these cover that taint.
   tolerations: []
   affinity: {}
   priorityClassName: ""

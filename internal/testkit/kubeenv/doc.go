@@ -6,6 +6,6 @@
 // neither client-go nor any other package of kaas.
 //
 // Goroutines and locks: each child process has one goroutine that waits for its end. The methods
-// of Env may be called concurrently, except KillAPIServer, StartAPIServer and Stop. A Proxy runs
-// an HTTP server, and its mutex guards the set of open connections.
+// of Env may be called concurrently, except KillAPIServer, StartAPIServer, StartComponent and Stop.
+// A Proxy runs an HTTP server, and its mutex guards the set of open connections.
 package kubeenv

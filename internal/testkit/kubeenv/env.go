@@ -48,7 +48,8 @@ type Env struct {
 	serverArgs  []string
 	etcdURLs    [2]string // for clients and for peers
 
-	etcd, server, controllers *child
+	etcd, server *child
+	components   []*child
 }
 
 // Start starts a control plane and returns when it serves. Its processes end with [Env.Stop] or
@@ -97,16 +98,26 @@ func Start(options Options) (_ *Env, err error) {
 		}
 	}
 	if options.ControllerManager {
-		e.controllers, err = spawn(filepath.Join(e.Bin, "kube-controller-manager"), e.path("controller-manager.log"),
-			"--kubeconfig="+e.Kubeconfig, "--secure-port=0", "--leader-elect=false",
-			"--controllers=garbage-collector-controller,namespace-controller")
+		err = e.StartComponent("kube-controller-manager", "--controllers=garbage-collector-controller,namespace-controller")
 	}
 	return e, err
 }
 
+// StartComponent runs kube-controller-manager or kube-scheduler until [Env.Stop].
+func (e *Env) StartComponent(program string, arguments ...string) error {
+	arguments = append([]string{"--kubeconfig=" + e.Kubeconfig, "--secure-port=0", "--leader-elect=false"}, arguments...)
+	component, err := spawn(filepath.Join(e.Bin, program), e.path(program+".log"), arguments...)
+	if err == nil {
+		e.components = append(e.components, component)
+	}
+	return err
+}
+
 // Stop kills the processes and removes their files.
 func (e *Env) Stop() {
-	e.controllers.kill()
+	for _, component := range e.components {
+		component.kill()
+	}
 	e.server.kill()
 	e.etcd.kill()
 	if e.transport != nil {

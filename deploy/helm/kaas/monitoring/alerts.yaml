@@ -1,5 +1,5 @@
 # Prometheus alert rules for kaas. docs/alerts.md says what to do about each alert.
-# Every selector has the same matcher on the label job, which the Helm chart narrows to its release.
+# Every selector of a series of kaas has the same matcher on the label job, which the Helm chart narrows to its release.
 # Without the chart, scrape each cluster of brokers as a job of its own.
 groups:
   - name: kaas
@@ -20,6 +20,15 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No broker{{ with $labels.job }} of {{ . }}{{ end }} is running{{ with $labels.namespace }} in {{ . }}{{ end }}."
+      - alert: KaasNodeLost
+        # The kube_ series are those of kube-state-metrics. A broker that is still scraped has not lost its node.
+        expr: |-
+          group by (namespace, pod, node) (kube_pod_info and on (node) kube_node_status_condition{condition="Ready", status="true"} == 0)
+          and on (namespace, pod) (last_over_time(kaas_partitions{job!=""}[1d]) unless on (namespace, job) kaas_partitions{job!=""})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No broker runs, and {{ $labels.pod }} waits for the lost node {{ $labels.node }}."
       - alert: KaasNotReady
         expr: kaas_ready{job!=""} == 0
         for: 5m
@@ -40,6 +49,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has contained a panic: {{ $labels.site }}."
+      - alert: KaasCertificateOverdue
+        expr: kaas_certificate_overdue_timestamp_seconds{job!=""} < time()
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate {{ $labels.certificate }} of {{ $labels.holder }} on {{ $labels.instance }} has not been renewed."
+      - alert: KaasCertificateExpiring
+        # The last tenth of the time for which it is overdue is 3 days for a long-lived certificate.
+        expr: |-
+          kaas_certificate_expiry_timestamp_seconds{job!=""} - time()
+          < (kaas_certificate_expiry_timestamp_seconds{job!=""} - kaas_certificate_overdue_timestamp_seconds{job!=""}) / 10
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate {{ $labels.certificate }} of {{ $labels.holder }} on {{ $labels.instance }} is about to expire, or has expired."
       - alert: KaasMemoryShareFull
         # Background work, log tails and socket buffers fill their shares by design.
         expr: |-

@@ -73,11 +73,33 @@ imagePullSecrets:
   - name: {{ toJson . }}
   {{- end }}
 {{- end }}
-{{- range $key := list "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
+{{- range $key := list "nodeSelector" "affinity" "priorityClassName" }}
 {{- with get $values $key }}
 {{ dict $key . | toYaml }}
 {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/*
+Takes the user's tolerations, and shortens Kubernetes' 300 s on a lost node unless they cover that taint.
+This cannot start a second broker: a StatefulSet replaces a pod only when the old one is gone.
+It does not depend on broker.replicas, because scaling must not restart the brokers.
+*/}}
+{{- define "kaas.tolerations" -}}
+{{- $own := . | default list -}}
+{{- $all := $own -}}
+{{- range $taint := list "node.kubernetes.io/not-ready" "node.kubernetes.io/unreachable" -}}
+  {{- $covered := false -}}
+  {{- range $own -}}
+    {{- if and (has (.key | default "") (list "" $taint)) (has (.effect | default "") (list "" "NoExecute")) -}}
+      {{- $covered = true -}}
+    {{- end -}}
+  {{- end -}}
+  {{- if not $covered -}}
+    {{- $all = append $all (dict "key" $taint "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 30) -}}
+  {{- end -}}
+{{- end -}}
+{{ dict "tolerations" $all | toYaml }}
 {{- end -}}
 
 {{- define "kaas.image" -}}

@@ -38,6 +38,7 @@ spec:
     metadata: {{- include "kaas.podMetadata" $broker | nindent 6 }}
     spec:
       {{- include "kaas.podSettings" $broker | nindent 6 }}
+      {{- include "kaas.tolerations" .Values.broker.tolerations | nindent 6 }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname

@@ -17,6 +17,7 @@ spec:
     metadata: {{- include "kaas.podMetadata" $operator | nindent 6 }}
     spec:
       {{- include "kaas.podSettings" $operator | nindent 6 }}
+      {{- include "kaas.tolerations" .Values.operator.tolerations | nindent 6 }}
       containers:
         - {{- include "kaas.container" $operator | nindent 10 }}
           env:

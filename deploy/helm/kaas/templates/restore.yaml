@@ -18,6 +18,10 @@
 metadata: {{- toYaml $metadata | nindent 2 }}
 spec:
   {{- include "kaas.podSettings" (list . "broker") | nindent 2 }}
+  {{- /* Not the brokers' short tolerations: an eviction would interrupt the restore. */}}
+  {{- with .Values.broker.tolerations }}
+  tolerations: {{ toJson . }}
+  {{- end }}
   restartPolicy: Never
   containers:
     - name: restore
