@@ -87,8 +87,13 @@ func describesCopy(annotation, _ string) bool {
 func manifestOf(resource meta.Object) meta.Object {
 	manifest := resource.Clone()
 	meta.ClearStatus(manifest)
-	if user, ok := manifest.(*meta.KafkaUser); ok {
-		adoptQuotaOverride(user)
+	switch o := manifest.(type) {
+	case *meta.KafkaUser:
+		adoptQuotaOverride(o)
+	case *meta.KafkaTopic: // a manifest with these would undo a promotion, or make a new topic read-only
+		maps.DeleteFunc(o.Spec.Config, func(key string, _ any) bool {
+			return strings.HasPrefix(meta.DottedConfigKey(key), "mirror.")
+		})
 	}
 	m := manifest.Meta()
 	*m = meta.ObjectMeta{Name: m.Name, Labels: m.Labels, Annotations: m.Annotations}

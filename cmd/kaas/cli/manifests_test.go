@@ -21,6 +21,7 @@ func TestManifestHasOnlyWhatItsAuthorWrites(t *testing.T) {
 		Name: "a", Namespace: "kaas", UID: "u", ResourceVersion: "7", Generation: 2, CreationTimestamp: time.Now(),
 		Annotations: map[string]string{"owner": "shop", meta.TopicIDAnnotation: "x", "kaas.io/created-by-set": "main"},
 	}
+	own.Spec.Config = map[string]any{"mirror.state": "following"}
 	own.Status.PartitionCount = 3
 	team.Metadata = meta.ObjectMeta{Name: "team/b", Namespace: "team"}
 	team.Spec.TopicName = "b"
