@@ -86,7 +86,8 @@ func (o *produceOperation) appendBatch(p *producePartition) appendOutcome {
 		p.state.BytesIn.Add(int64(len(p.batch)))
 		p.state.RecordsIn.Add(result.LastOffset - result.BaseOffset + 1)
 		// Only an appended batch is traced, so a refused one cannot claim another's producer id.
-		o.connection.meter.Wrote(&p.state.TopicID, p.state.TopicName, len(p.batch), batch.View(p.batch).ProducerID())
+		view := batch.View(p.batch)
+		o.connection.meter.Wrote(&p.state.TopicID, p.state.TopicName, len(view), view.ProducerID(), view.ProducerEpoch())
 	}
 	o.releaseBatch(p)
 	p.baseOffset, p.logAppendTimeMs, p.logStartOffset = result.BaseOffset, result.LogAppendTimeMs, result.LogStartOffset

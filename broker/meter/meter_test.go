@@ -65,7 +65,7 @@ func topicNumber(n int) (*meta.UUID, string) {
 
 func write(c *Connection, topic, bytes int, producerID int64) {
 	id, name := topicNumber(topic)
-	c.Wrote(id, name, bytes, producerID)
+	c.Wrote(id, name, bytes, producerID, 0)
 }
 
 func TestRatesNeedNoWatcherAndFallToZero(t *testing.T) {

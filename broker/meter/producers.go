@@ -32,20 +32,22 @@ type producerKey struct {
 
 type producer struct {
 	producerKey
+	// since and epoch are those of its first batch.
 	since time.Time
+	epoch int16
 }
 
 func (k *producerKey) bytes() int64 {
 	return producerBytes + int64(len(k.topic)) + identityBytes(k.Identity)
 }
 
-func (c *Connection) traceProducer(t *trace, id int64, topicName string) {
+func (c *Connection) traceProducer(t *trace, id int64, epoch int16, topicName string) {
 	if id >= 0 && t.idPlusOne.Load() != id+1 {
-		c.recordProducer(t, id, topicName)
+		c.recordProducer(t, id, epoch, topicName)
 	}
 }
 
-func (c *Connection) recordProducer(t *trace, id int64, topicName string) {
+func (c *Connection) recordProducer(t *trace, id int64, epoch int16, topicName string) {
 	t.idPlusOne.Store(id + 1)
 	if c.registry == nil {
 		return
@@ -53,18 +55,18 @@ func (c *Connection) recordProducer(t *trace, id int64, topicName string) {
 	c.mu.Lock()
 	key := producerKey{id, topicName, c.about.Identity}
 	c.mu.Unlock()
-	c.registry.recordProducer(key)
+	c.registry.recordProducer(key, epoch)
 }
 
 // recordProducer evicts those that have been silent longest.
-func (r *Registry) recordProducer(key producerKey) {
+func (r *Registry) recordProducer(key producerKey, epoch int16) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if known := r.producers[key]; known != nil {
 		r.producerOrder.MoveToBack(known)
 		return
 	}
-	r.producers[key] = r.producerOrder.PushBack(&producer{key, time.Now()})
+	r.producers[key] = r.producerOrder.PushBack(&producer{key, time.Now(), epoch})
 	r.producerBytes.take(key.bytes())
 	for r.producerBytes.exceeded() {
 		oldest := r.producerOrder.Remove(r.producerOrder.Front()).(*producer)
@@ -92,7 +94,7 @@ func (r *Registry) findProducers(query traffic.Query, viewer traffic.Viewer) []t
 	for _, p := range matches {
 		if key := (producerKey{id: p.id, Identity: p.Identity}); !seen[key] {
 			seen[key] = true
-			found = append(found, traffic.Producer{Broker: r.broker, ProducerID: p.id, Identity: p.Identity, Since: p.since})
+			found = append(found, traffic.Producer{Broker: r.broker, ProducerID: p.id, Identity: p.Identity, Epoch: p.epoch, Since: p.since})
 		}
 	}
 	return found

@@ -61,17 +61,17 @@ func (t *topicTable) all(yield func(*topic) bool) {
 }
 
 // Wrote counts a batch that was appended. Its producer id is negative if it has none.
-func (c *Connection) Wrote(topicID *meta.UUID, topicName string, bytes int, producerID int64) {
+func (c *Connection) Wrote(topicID *meta.UUID, topicName string, bytes int, producerID int64, epoch int16) {
 	t := c.topics.Load().find(topicID)
 	if t == nil {
 		t = c.addTopic(topicID, topicName)
 	}
 	if t == nil {
-		c.traceProducer(&c.uncountedTrace, producerID, anyTopic)
+		c.traceProducer(&c.uncountedTrace, producerID, epoch, anyTopic)
 		return
 	}
 	t.counters[written].total.Add(int64(bytes))
-	c.traceProducer(&t.trace, producerID, topicName)
+	c.traceProducer(&t.trace, producerID, epoch, topicName)
 }
 
 // Read counts the batches of a partition in a response.

@@ -112,7 +112,8 @@ type Producer struct {
 	Broker     int32 `json:"broker"`
 	ProducerID int64 `json:"producerId"`
 	Identity
-	// Since is the time of its first such batch.
+	// Epoch is the producer epoch of its first such batch, and Since the time.
+	Epoch int16     `json:"epoch"`
 	Since time.Time `json:"since"`
 }
 
