@@ -27,7 +27,7 @@ const (
 // clientCommands talk to a running cluster.
 func clientCommands() []*cobra.Command {
 	return []*cobra.Command{topicsCommand(), produceCommand(), consumeCommand(), schemasCommand(), groupsCommand(), usersCommand(), aclsCommand(),
-		clusterCommand(), configsCommand(), quotasCommand(), transactionsCommand(), mirrorCommand(), profilesCommand(), kafkaToolCommand()}
+		clusterCommand(), clientsCommand(), configsCommand(), quotasCommand(), transactionsCommand(), mirrorCommand(), profilesCommand(), kafkaToolCommand()}
 }
 
 // outputFlag is the value of -o.
