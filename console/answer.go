@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kaas/broker/lag"
+	"kaas/broker/traffic"
 	"kaas/cluster/assignment"
 	"kaas/cluster/trash"
 	"kaas/internal/budget"
@@ -42,9 +43,11 @@ type question struct {
 	Scan    *messageQuery `json:",omitempty"`
 	Offsets *offsetQuery  `json:",omitempty"`
 	// Caller makes the change, or reads the messages.
-	Caller     Caller      `json:",omitzero"`
-	Production *production `json:",omitempty"`
-	Reset      *reset      `json:",omitempty"`
+	Caller     Caller         `json:",omitzero"`
+	Production *production    `json:",omitempty"`
+	Reset      *reset         `json:",omitempty"`
+	Clients    *clientQuery   `json:",omitempty"`
+	Producers  *traffic.Query `json:",omitempty"`
 	trash      *trash.Row
 }
 
@@ -61,6 +64,9 @@ type answer struct {
 	Transactions []transaction `json:",omitempty"`
 	Outcome      *outcome      `json:",omitempty"`
 	trash        []trash.Row
+
+	Clients   *clientRows        `json:",omitempty"`
+	Producers []traffic.Producer `json:",omitempty"`
 	// NotCoordinator says that this broker cannot tell whether the group exists. Older brokers do not send it.
 	NotCoordinator bool `json:",omitempty"`
 	// Incomplete says which part is missing, and why.
@@ -247,6 +253,10 @@ func (c *Console) answerWithArguments(ctx context.Context, q question) (a answer
 		a.Outcome, err = c.runProduction(ctx, q)
 	case q.Reset != nil:
 		a.Outcome, err = c.runReset(ctx, q)
+	case q.Clients != nil:
+		err = c.listClients(ctx, q.Clients, &a)
+	case q.Producers != nil:
+		a.Producers, err = c.listProducers(ctx, *q.Producers)
 	case q.trash != nil:
 		a.Outcome, err = c.runRestore(ctx, q)
 	default:

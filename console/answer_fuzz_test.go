@@ -35,13 +35,15 @@ func FuzzPeerQuestion(f *testing.F) {
 		`"Scan":{"Spans":[{"High":3}],"Search":{"Filter":"value.a[0] + 1 > 2.5"}}`,
 		`"Offsets":{"Partitions":[0],"Offset":1,"TimeMs":5}`,
 		`"Production":{"Partition":0,"Key":"aw==","Headers":[{"Key":"aA=="}]}`,
+		`"Clients":{"Viewer":{"all":true},"By":"host","Only":{"user":"u"},"Text":"a","Sort":"-in"}`,
+		`"Producers":{"topic":"t","producerIds":[1]}`,
 		`"Reset":{"Topic":"t","Share":true,"Offsets":[1,-1]}`,
 	} {
 		f.Add([]byte(`{"Name":"t",` + arguments + `}`))
 	}
 	o := Options{
 		Config: config.DefaultBroker(), Logger: obs.Discard(), Broker: emptyResponder{},
-		Store: storeWithJSON(f), ProduceLatency: &Latency{},
+		Store: storeWithJSON(f), ProduceLatency: &Latency{}, Clients: fixedClients{},
 	}
 	o.Config = new(*o.Config)
 	o.Config.HTTPConsoleMessagesEnable = true

@@ -20,6 +20,7 @@ import (
 	"kaas/auth"
 	"kaas/auth/quota"
 	"kaas/broker/lag"
+	"kaas/broker/traffic"
 	"kaas/cluster/assignment"
 	"kaas/cluster/trash"
 	"kaas/codec"
@@ -98,6 +99,7 @@ type Options struct {
 	Images         *meta.Images
 	Store          *logstore.Store
 	Broker         Broker
+	Clients        traffic.Source
 	Resources      meta.ResourceStore
 	Authorizer     auth.Authorizer
 	Denials        *Denials

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"kaas/broker/traffic"
 	"kaas/console/records"
 	"kaas/internal/limits"
 	"kaas/registry/serde"
@@ -63,6 +64,10 @@ type message struct {
 	Headers                         [][2]excerpt
 	MoreHeaders                     int
 	Problem                         string
+	// Producer is nil for a batch without a producer id, and from an older broker.
+	Producer *batchProducer `json:",omitempty"`
+	// writers is set by the broker that builds the page.
+	writers []traffic.Identity
 }
 
 // order is the key by which the messages of partitions are merged.

@@ -53,7 +53,7 @@ func (c *Console) route(path string) func(*page) error {
 		"/brokers": c.brokers, "/resources": c.resources, "/denials": c.denials, "/transactions": c.transactions, "/configuration": c.configuration,
 		"/users": c.users, "/acls": c.acls, "/quotas": c.quotas, "/trash": c.trash, "/produce": c.produce, "/reset": c.resetGroup, "/restore": c.restore,
 		"/mirror": c.mirror, "/schemas": c.schemaPage(c.subjects), "/subject": c.schemaPage(c.subject), "/difference": c.schemaPage(c.difference),
-		"/schema": c.schemaPage(c.schemaByID),
+		"/schema": c.schemaPage(c.schemaByID), "/clients": c.clients,
 	}[path]
 }
 

@@ -35,6 +35,8 @@ func (c *Console) users(p *page) error {
 			return toneIf(slices.Contains(c.Config.SuperUserList(), auth.UserPrefix+a.Name), "super user")
 		}),
 		textColumn("KafkaUser", func(a *auth.Account) string { return a.Resource }),
+		textColumn("Clients", func(*auth.Account) string { return "show" }).
+			linked(func(a *auth.Account) string { return link("clients", "user", auth.UserPrefix+a.Name) }),
 	}
 	rows := matching(c.accounts(), p.Query, func(a *auth.Account) string { return a.Name })
 	p.Tables = []*table{pagedTable("users", "", p.Query, rows, columns...).ifEmpty(p.noMatchOr("There is no KafkaUser. Users from a JAAS line or a token are not listed."))}

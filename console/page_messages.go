@@ -63,6 +63,7 @@ func (c *Console) messages(p *page) error {
 		return err
 	}
 	c.findVersions(p, name, found.Messages)
+	c.findWriters(p, name, found.Messages)
 	p.Browser = &browser{Title: "All partitions", Format: p.Query.Get("format"), Method: method, Messages: found.Messages}
 	if len(q.Spans) == 1 {
 		p.Browser.Title = fmt.Sprint("Partition ", q.Spans[0].Partition)

@@ -89,6 +89,7 @@ func (c *Console) topic(p *page) error {
 		p.Actions = []fact{{Title: "Browse messages", Link: link("messages", "name", name)}}
 	}
 	p.offerProduce(name)
+	p.Actions = append(p.Actions, fact{Title: "Writers and readers", Link: link("clients", "topic", name)})
 	partitions := make([]partitionRow, len(topic.Partitions))
 	for id := range int32(len(partitions)) {
 		partitions[id] = partitionRow{Partition{ID: id, Start: -1, End: -1, Totals: Totals{SizeBytes: -1}}, image.Leadership(topic, id)}

@@ -297,7 +297,11 @@ func (r *partitionReader) addBatch(view batch.View) error {
 			r.noteUndecoded(&decoded, found)
 		}
 		if found {
-			r.add(messageOf(&decoded, s.Raw))
+			m := messageOf(&decoded, s.Raw)
+			if view.HasProducerID() {
+				m.Producer = &batchProducer{view.ProducerID(), view.ProducerEpoch()}
+			}
+			r.add(m)
 		}
 		r.stopped = r.stopped || !s.Backward && s.records%consoleSearchRecords == 0 && s.spent()
 	}

@@ -74,11 +74,9 @@ func pagedTable[R any](id, title string, query url.Values, rows []R, columns ...
 	for _, c := range columns {
 		key := strings.ToLower(c.title)
 		head := cell{Text: c.title, Numeric: c.number != nil, Link: withQuery("", query, sortKey, key, pageKey, "1")}
-		if asked, reversed := strings.CutPrefix(query.Get(sortKey), "-"); asked == key {
-			head.Sorted = c.sort(rows, reversed)
-			if !reversed {
-				head.Link = withQuery("", query, sortKey, "-"+key, pageKey, "1")
-			}
+		head.Sorted = c.sortIfAsked(rows, query.Get(sortKey))
+		if query.Get(sortKey) == key {
+			head.Link = withQuery("", query, sortKey, "-"+key, pageKey, "1")
 		}
 		t.Heads = append(t.Heads, head)
 	}
@@ -111,8 +109,12 @@ func shortTable[R any](id, title string, rows []R, columns ...column[R]) *table 
 
 func (t *table) ifEmpty(text string) *table { t.Empty = text; return t }
 
-// sort returns the value for aria-sort.
-func (c column[R]) sort(rows []R, reversed bool) string {
+// sortIfAsked sorts if the table's parameter names this column, and returns the value for aria-sort.
+func (c column[R]) sortIfAsked(rows []R, parameter string) string {
+	asked, reversed := strings.CutPrefix(parameter, "-")
+	if asked != strings.ToLower(c.title) {
+		return ""
+	}
 	descending := (c.number != nil) != reversed
 	slices.SortStableFunc(rows, func(a, b R) int {
 		if descending {

@@ -16,6 +16,7 @@ import (
 // sections are the links of the navigation bar.
 var sections = []fact{
 	{Title: "Overview", Link: "./"}, {Title: "Topics", Link: "topics"}, {Title: "Groups", Link: "groups"},
+	{Title: "Clients", Link: "clients"},
 	{Title: "Transactions", Link: "transactions"}, {Title: "Brokers", Link: "brokers"}, {Title: "Configuration", Link: "configuration"},
 	{Title: "Users", Link: "users"}, {Title: "ACLs", Link: "acls"}, {Title: "Quotas", Link: "quotas"}, {Title: "Denials", Link: "denials"},
 	{Title: "Resources", Link: "resources"}, {Title: "Trash", Link: "trash"},

@@ -16,6 +16,9 @@ import (
 // consoleLineBytes is how much of a key or value the row of a message has.
 const consoleLineBytes = 200
 
+// consoleWriters is the number of possible writers that a message names.
+const consoleWriters = 5
+
 // view is kept current by messages.js, which replaces #status, adds to #rows and fills #state.
 func (b *browser) view() g.Node {
 	return h.Section(h.Class("card"), h.ID("messages"),
@@ -57,6 +60,7 @@ func (b *browser) messageView(m message) g.Node {
 		),
 		h.Dl(
 			entry("Record", g.Textf("Offset %d of partition %d", m.Offset, m.Partition)),
+			g.Iff(m.Producer != nil, func() g.Node { return entry("Writer", m.producerView()) }),
 			g.If(m.Key.Size >= 0, entry("Key", h.Pre(g.Text(m.Key.As(b.Format))), m.Key.notesView())),
 			g.Map(m.Headers, func(header [2]excerpt) g.Node {
 				return entry("Header", h.Pre(g.Text(header[0].As("text")+": "+header[1].As(b.Format))), header[1].notesView())
@@ -67,6 +71,22 @@ func (b *browser) messageView(m message) g.Node {
 			g.If(m.Value.Invalid != "", entry("Invalid", h.Class("bad"), g.Text(visible(m.Value.Invalid)))),
 		),
 	)
+}
+
+// producerView names who wrote the record, if that is known.
+func (m message) producerView() g.Node {
+	view := g.Group{g.Textf("Producer id %d, epoch %d", m.Producer.ID, m.Producer.Epoch)}
+	if len(m.writers) > 1 {
+		view = append(view, g.Textf(". One of %d clients that have used this id wrote the record:", len(m.writers)))
+	}
+	for _, w := range m.writers[:min(len(m.writers), consoleWriters)] {
+		view = append(view, h.Div(h.Class("writer"),
+			g.If(len(m.writers) == 1, g.Text("Written by ")),
+			h.A(h.Href(link("clients", "user", w.Principal, "client-id", w.ClientID, "host", w.Host)), nameText(w.Principal)),
+			g.Text(" with the client id "), h.Code(nameText(w.ClientID)), g.Text(" from "), nameText(w.Host),
+		))
+	}
+	return view
 }
 
 // markView is the badge of a record that does not fit the subjects of its topic.

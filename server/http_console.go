@@ -93,7 +93,7 @@ func (s *Server) openRegistry(context.Context) (err error) {
 func (s *Server) startConsole(context.Context) error {
 	o := console.Options{
 		Config: s.config, Version: s.version, Logger: s.logger, Health: s.health, Images: s.images, Store: s.store,
-		Broker: consoleBroker{s.broker}, Resources: s.resources, Volumes: s.volumeLoads,
+		Broker: consoleBroker{s.broker}, Clients: s.broker, Resources: s.resources, Volumes: s.volumeLoads,
 		Shares:     s.memory.Usage,
 		Authorizer: s.console.authorizer, Denials: &s.console.denials, ProduceLatency: &s.console.produceLatency,
 		Admin: s.admin, Audit: s.console.audit.Change, Users: s.users, Registry: s.console.registry, Schemas: s.schemas,

@@ -154,7 +154,7 @@ test("no page is wider than a narrow window", async () => {
   const page = await open(`${origin}/console/`, { viewport: { width: 360, height: 700 } });
   await screenshot(page, "narrow");
   for (const name of ["", "topics", "topic?name=orders", "messages?name=orders", "groups", "group?name=billing", "brokers", "resources", "denials",
-    "transactions", "configuration", "users", "acls", "quotas", "trash"]) {
+    "transactions", "configuration", "users", "acls", "quotas", "trash", "clients"]) {
     assert.equal((await page.goto(`${origin}/console/${name}`)).status(), 200, name);
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), name);
   }
@@ -576,6 +576,36 @@ test("a group has lag in a partition that it has not committed", async () => {
 });
 
 require("./marks.js")({ startBroker, open, everyLook, hostile });
+
+test("a topic leads to its clients, a record to its writer, and their names stay text", async () => {
+  await broker.admin.createTopics({ topics: [{ topic: "traced" }] });
+  const kafka = new Kafka({ clientId: hostile, brokers: [broker.address], logLevel: logLevel.NOTHING });
+  const job = kafka.producer({ idempotent: true, createPartitioner: Partitioners.DefaultPartitioner });
+  await job.connect();
+  await job.send({ topic: "traced", messages: [{ value: "x".repeat(200_000) }] });
+  await job.disconnect();
+  const page = await open(`${origin}/console/topic?name=traced`);
+  const markup = () => page.locator("main :is(img, script)").count();
+  await page.getByRole("link", { name: "Writers and readers" }).click();
+  await page.locator("#clients .badge", { hasText: "ended" }).waitFor();
+  assert.deepEqual(await page.locator("#clients tbody td:nth-child(2)").allTextContents(), [hostile]);
+  assert.equal(await markup(), 0);
+  await page.getByRole("navigation").getByRole("link", { name: "Clients" }).click();
+  await page.locator("#clients >> text=shop").first().waitFor();
+  await everyLook(page, "clients");
+  await page.getByLabel("One row for each").selectOption("client-id");
+  await page.getByRole("button", { name: "Show" }).click();
+  await page.waitForURL(/by=client-id/);
+  assert.deepEqual((await column(page, "clients")).filter((id) => id === hostile || id === "shop").sort(), [hostile, "shop"]);
+  await page.goto(`${origin}/console/messages?name=traced`);
+  await page.locator("summary").click();
+  assert.equal(await page.locator(".writer").textContent(), `Written by User:ANONYMOUS with the client id ${hostile} from 127.0.0.1`);
+  await screenshot(page, "writer");
+  await page.locator(".writer a").click();
+  await page.waitForURL(/\/clients\?/);
+  assert.deepEqual([...new Set(await page.locator("#clients tbody td:nth-child(2)").allTextContents())], [hostile]);
+  assert.equal(await markup(), 0);
+});
 
 test("the policy refuses markup from a script", async () => {
   const page = await browser.newPage();

@@ -6,6 +6,9 @@ import "time"
 const (
 	// ConsoleHistory is how far plots go back. Sampling also stops this long after the last request.
 	ConsoleHistory = 15 * time.Minute
+	// ConsoleClients is the number of rows that one broker adds to the page of clients, so that an
+	// open page stays cheap. They are the first in the page's order, and totals count all.
+	ConsoleClients = 1000
 )
 
 // Browsing messages in the console.

@@ -47,6 +47,12 @@ func TestConsoleShowsTheWholeCluster(t *testing.T) {
 	for p := range partitions {
 		shows(0, fmt.Sprint("messages?name=orders&partition=", p), fmt.Sprintf("in partition %d.", p))
 	}
+	for node := range 3 { // the client has written to each of them
+		shows(0, "clients?topic=orders", fmt.Sprintf(`<td class="number">%d</td></tr>`, node))
+	}
+	for p := range partitions {
+		shows(0, fmt.Sprint("messages?name=orders&partition=", p), "Written by")
+	}
 	post := func(node int32, path string, form url.Values, text string) {
 		t.Helper()
 		response, err := http.PostForm("http://"+c.Node(node).HTTPAddress+"/console/"+path, form)
