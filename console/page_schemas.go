@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"kaas/internal/limits"
+	"kaas/internal/linediff"
 	"kaas/registry"
 	"kaas/registry/format"
 	"kaas/registry/serde"
@@ -233,6 +234,6 @@ func (c *Console) difference(ctx context.Context, p *page) error {
 		return nil
 	}
 	title := fmt.Sprintf("From version %d to version %d", before.Number, after.Number)
-	p.Listing = diffListing(title, splitLines(texts[0]), splitLines(texts[1]))
+	p.Listing = diffListing(title, linediff.Split(texts[0]), linediff.Split(texts[1]))
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"kaas/internal/limits"
+	"kaas/internal/linediff"
 )
 
 // listing is a schema's text, or the difference between two.
@@ -25,7 +26,7 @@ type listing struct {
 
 // listingLine has its numbers in the old and the new text, or 0.
 type listingLine struct {
-	kind          lineKind
+	kind          linediff.Kind
 	before, after int
 	text          string
 }
@@ -39,50 +40,23 @@ func textListing(id, title, text string) *listing {
 // diffListing shows the changed lines with a few around them.
 func diffListing(title string, before, after []string) *listing {
 	l := &listing{ID: "difference", Title: title}
-	runs, shortest := diffRuns(before, after)
-	var x, y int
-	var counts [skippedLines]int
-	for i, r := range runs {
-		counts[r.kind] += r.count
-		for n := 0; n < r.count; n++ {
-			switch r.kind {
-			case removedLine:
-				l.add(listingLine{removedLine, x + 1, 0, before[x]})
-				x++
-			case addedLine:
-				l.add(listingLine{addedLine, 0, y + 1, after[y]})
-				y++
-			default:
-				if skipped := skippable(r.count, n, i == 0, i == len(runs)-1); skipped > 1 {
-					l.add(listingLine{kind: skippedLines, text: formatCount(int64(skipped)) + " unchanged lines"})
-					x, y, n = x+skipped, y+skipped, n+skipped-1
-					continue
-				}
-				l.add(listingLine{sameLine, x + 1, y + 1, before[x]})
-				x++
-				y++
-			}
+	lines, shortest := linediff.Compare(before, after)
+	var counts [linediff.Skipped + 1]int
+	for line := range lines {
+		counts[line.Kind]++
+		if line.Kind == linediff.Skipped {
+			line.Text = formatCount(int64(line.Count)) + " unchanged lines"
 		}
+		l.add(listingLine{line.Kind, line.Before, line.After, line.Text})
 	}
-	l.Summary = fmt.Sprintf("%s added, %s removed", formatCount(int64(counts[addedLine])), formatCount(int64(counts[removedLine])))
+	l.Summary = fmt.Sprintf("%s added, %s removed", formatCount(int64(counts[linediff.Added])), formatCount(int64(counts[linediff.Removed])))
 	switch {
-	case counts[addedLine]+counts[removedLine] == 0:
+	case counts[linediff.Added]+counts[linediff.Removed] == 0:
 		l.Summary = "The texts are the same."
 	case !shortest:
 		l.Summary += "; there are too many changes to align the lines between the first and the last"
 	}
 	return l
-}
-
-// skippable returns how many lines of an unchanged run are far from every change, from the nth on.
-func skippable(count, n int, isFirst, isLast bool) int {
-	switch {
-	case !isFirst && n < diffContext:
-		return 0
-	case isLast:
-		return count - n
-	}
-	return count - n - diffContext
 }
 
 func (l *listing) add(line listingLine) {
@@ -113,6 +87,6 @@ func (l *listing) view() g.Node {
 
 func (line listingLine) view() g.Node {
 	number := func(n int) g.Node { return h.Span(g.If(n > 0, g.Text(strconv.Itoa(n)))) }
-	element := [...]string{sameLine: "code", removedLine: "del", addedLine: "ins", skippedLines: "i"}[line.kind]
+	element := [...]string{linediff.Same: "code", linediff.Removed: "del", linediff.Added: "ins", linediff.Skipped: "i"}[line.kind]
 	return h.Div(number(line.before), number(line.after), g.El(element, g.Text(visible(line.text))))
 }

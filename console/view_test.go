@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/linediff"
 	"kaas/registry/state"
 )
 
@@ -26,7 +27,7 @@ func pageOf(text string) *page {
 		User: text, OffersLogin: true, Plots: []plot{{Title: text, Legend: []legendEntry{{text, text}}}},
 		Pair:    []*table{{ID: text, Title: text, Empty: text, Range: text, All: to}},
 		Tables:  []*table{{ID: text, Range: text, Previous: to, Next: to, Heads: cells, Rows: [][]cell{cells}}},
-		Listing: &listing{ID: text, Title: text, Summary: text, Lines: []listingLine{{text: text}, {kind: addedLine, text: text}}, Cut: true},
+		Listing: &listing{ID: text, Title: text, Summary: text, Lines: []listingLine{{text: text}, {kind: linediff.Added, text: text}}, Cut: true},
 		Browser: &browser{Title: text, Status: text, Empty: text, Continue: to, Follow: to, Tail: to, Notices: []string{text}, Format: "text", Links: facts, Messages: []message{
 			{Problem: text},
 			{Key: bytes, Value: decoded, Headers: [][2]excerpt{{bytes, bytes}}, MoreHeaders: 1},
