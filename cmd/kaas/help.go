@@ -16,6 +16,7 @@ var helpGroups = []struct {
 	{"Run a broker:", []string{"broker", "operator", "health", "validate", "crds"}},
 	{"Work with topics and records:", []string{"topics", "produce", "consume", "schemas", "groups", "transactions"}},
 	{"Manage a cluster:", []string{"cluster", "clients", "configs", "users", "acls", "quotas"}},
+	{"Run it from git:", []string{"diff", "apply"}},
 	{"Back up and repair:", []string{"backup", "restore", "trash", "doctor"}},
 	{"Move from another cluster:", []string{"import", "mirror"}},
 	{otherCommands, []string{"profiles", "bench", "version"}},

@@ -14,7 +14,7 @@ import (
 func main() { os.Exit(run(os.Args[1:])) }
 
 // run returns the exit code: 0 after a clean end, 1 after an error, which
-// stands on stderr in one line. kaas doctor has one more.
+// stands on stderr in one line. kaas doctor and kaas diff have their own.
 func run(args []string) int {
 	root := rootCommand()
 	root.SetArgs(args)
@@ -27,10 +27,16 @@ func run(args []string) int {
 	if err == nil {
 		err = root.Execute()
 	}
+	if errors.Is(err, errDifferences) {
+		return exitDifferences
+	}
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "kaas: %v\n", err)
 		if own, ok := errors.AsType[exitError](err); ok {
 			return own.exitStatus()
+		}
+		if cmd, _, _ := root.Find(args); cmd.Parent() == root && cmd.Name() == "diff" {
+			return exitDiffFailed
 		}
 		return 1
 	}
@@ -53,7 +59,7 @@ func rootCommand() *cobra.Command {
 	}
 	addVersionFlag(root)
 	root.SetFlagErrorFunc(flags.ExplainError)
-	root.AddCommand(append(clientCommands(), validateCommand())...)
+	root.AddCommand(append(clientCommands(), validateCommand(), diffCommand(), applyCommand())...)
 	root.AddCommand(append(serverCommands(), crdsCommand(), versionCommand())...)
 	groupCommands(root)
 	return root

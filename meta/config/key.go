@@ -195,6 +195,14 @@ func (k *Key) noNumber(value string) string {
 
 var integerBits = map[Type]int{Short: 16, Int: 32, Long: 64}
 
+// Canonical returns the one spelling of a value. A value that the key does not take stays as it is.
+func (k *Key) Canonical(value string) string {
+	if parsed, ok := k.parseType(strings.TrimSpace(value)); ok {
+		return canonical(parsed)
+	}
+	return value
+}
+
 // parse returns bool, string, int64, float64 or []string. Values are trimmed
 // as Kafka's ConfigDef.parseType trims them.
 func (k *Key) parse(value string) (any, error) {

@@ -48,6 +48,13 @@ func newJSONEncoder(out io.Writer, toTerminal bool) *json.Encoder {
 	return encoder
 }
 
+// WriteJSON prints the result of a command as JSON.
+func WriteJSON(out io.Writer, value any) error {
+	encoder := newJSONEncoder(out, isTerminal(out))
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(value)
+}
+
 // terminalJSON also escapes the control characters that JSON allows in a string. It takes whole values.
 type terminalJSON struct{ io.Writer }
 
@@ -97,9 +104,7 @@ func cell(value any) string {
 // print writes value as JSON, or else the tables. Tables after the first are left out when empty.
 func (s *Session) print(value any, tables ...table) error {
 	if s.JSON {
-		encoder := newJSONEncoder(s.Out, isTerminal(s.Out))
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(value)
+		return WriteJSON(s.Out, value)
 	}
 	buffered := bufio.NewWriter(s.Out)
 	out := tabwriter.NewWriter(buffered, 0, 0, 2, ' ', 0)

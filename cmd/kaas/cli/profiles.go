@@ -172,7 +172,7 @@ func changeProfiles(o Options, name, result string, change func(*profiles) error
 	if err != nil {
 		return err
 	}
-	return oneLine((&Session{Options: o}).changeEach("profile", []string{name}, func(string) (string, error) {
+	return OneLine((&Session{Options: o}).changeEach("profile", []string{name}, func(string) (string, error) {
 		if err := change(all); err != nil {
 			return "", err
 		}

@@ -41,7 +41,7 @@ func (r Registration) Read(stdin io.Reader) (found sr.Schema, err error) {
 		found.References = append(found.References, reference)
 	}
 	if found.Schema, err = ReadSchemaFile(r.File, stdin); err != nil {
-		return found, oneLine(about(r.File, err))
+		return found, OneLine(about(r.File, err))
 	}
 	found.Type, err = r.schemaType(found.Schema)
 	return found, err

@@ -36,11 +36,11 @@ type SchemaSession struct {
 func RunSchemas(ctx context.Context, o Options, command func(context.Context, *SchemaSession) error) error {
 	s, err := connectToRegistry(ctx, o)
 	if err != nil {
-		return oneLine(err)
+		return OneLine(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	return oneLine(command(ctx, s))
+	return OneLine(command(ctx, s))
 }
 
 func connectToRegistry(ctx context.Context, o Options) (*SchemaSession, error) {

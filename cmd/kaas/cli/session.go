@@ -95,10 +95,11 @@ func Run(ctx context.Context, o Options, command func(context.Context, *Session)
 		defer s.client.Close()
 		err = s.explain(command(ctx, s))
 	}
-	return oneLine(err)
+	return OneLine(err)
 }
 
-func oneLine(err error) error {
+// OneLine returns an error whose text is one line without control characters, or nil for nil.
+func OneLine(err error) error {
 	if err != nil {
 		return errors.New(Escape(strings.ReplaceAll(err.Error(), "\n", "; ")))
 	}

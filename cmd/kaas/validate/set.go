@@ -73,6 +73,9 @@ func ReadSet(ctx context.Context, dir string) (*Set, error) {
 // Result returns the findings of all checks so far.
 func (s *Set) Result() *Report { return s.checker.Result() }
 
+// Unread returns the errors that may hide a manifest.
+func (s *Set) Unread() []Finding { return s.unread }
+
 // CheckSchemas adds what a registry would refuse. It makes no request for a set without schemas.
 func (s *Set) CheckSchemas(ctx context.Context, remote *cli.SchemaSession) error {
 	schemas := s.schemas()

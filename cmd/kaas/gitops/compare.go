@@ -1,0 +1,278 @@
+package gitops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"kaas/admin/resourceapi"
+	"kaas/auth"
+	"kaas/cmd/kaas/gitops/loss"
+	"kaas/cmd/kaas/validate"
+	"kaas/kube"
+	"kaas/meta"
+)
+
+// DiffOffline compares a directory with an older one. Without an error, the plan could be applied.
+func DiffOffline(ctx context.Context, set, old *validate.Set, options Options) (*Plan, error) {
+	var before []meta.Object
+	for _, m := range old.Manifests {
+		before = append(before, withoutState(m.Object))
+	}
+	p := newPlan(options)
+	orphans := p.compare(set, before, fieldsOf)
+	if isComplete(set) {
+		p.prune(orphans)
+	}
+	p.sortChanges()
+	defaults := loss.DefaultsOf(cmp.Or(old.Config, set.Config))
+	p.findLosses(defaults)
+	if set.Config != nil && !maps.Equal(defaults, loss.DefaultsOf(set.Config)) {
+		p.note("server.properties changes a default of retention or compaction, which this plan does not judge")
+	}
+	for _, c := range slices.Concat(p.Changes, p.kept) {
+		if c.renamed && c.Kind == meta.KindTopic {
+			p.note("%v has another metadata.name; kaas apply keeps the topic, but kubectl and Argo CD would replace it", c.Name)
+		}
+	}
+	err := set.CheckAgainst(ctx, old)
+	p.Findings = append(p.Findings, set.Result().Findings...)
+	for _, f := range old.Unread() {
+		f.Message = "the plan may lack a loss, which only --allow-data-loss accepts: " + f.Message
+		if options.AllowDataLoss {
+			f.Severity = "warning"
+		}
+		p.Findings = append(p.Findings, f)
+	}
+	return p, p.finish(cmp.Or(err, p.blocker()))
+}
+
+// isComplete reports whether a resource without a manifest has none for certain.
+func isComplete(set *validate.Set) bool {
+	return len(set.Manifests) > 0 && len(set.Unread()) == 0
+}
+
+// withoutState drops what a manifest has from the broker that it was copied from.
+func withoutState(manifest meta.Object) meta.Object {
+	object := manifest.Clone()
+	meta.ClearStatus(object)
+	m := object.Meta()
+	*m = meta.ObjectMeta{Name: m.Name, Namespace: m.Namespace, Labels: m.Labels, Annotations: m.Annotations}
+	return object
+}
+
+// nameOf returns what a resource stands for. Its metadata.name is only its place in the store.
+func nameOf(object meta.Object) Name {
+	name := object.Meta().Name
+	switch o := object.(type) {
+	case *meta.KafkaTopic:
+		name = o.ClaimedName()
+	case *meta.KafkaBrokerConfig:
+		name = meta.NewKafkaBrokerConfig(o.Spec.BrokerID).Metadata.Name
+	case interface{ KafkaName() string }:
+		name = o.KafkaName()
+	}
+	return Name{object.ResourceKind(), name}
+}
+
+func storeNameOf(object meta.Object) Name { return Name{object.ResourceKind(), object.Meta().Name} }
+
+// holders returns, for each name, the resource that is in force.
+func holders(objects []meta.Object) map[Name]meta.Object {
+	isServed := func(object meta.Object) bool {
+		topic, ok := object.(*meta.KafkaTopic)
+		return ok && !topic.Status.TopicID.IsZero()
+	}
+	byName := make(map[Name]meta.Object, len(objects))
+	for _, object := range objects {
+		name := nameOf(object)
+		other := byName[name]
+		switch {
+		case other == nil:
+			byName[name] = object
+		case isServed(object) != isServed(other):
+			if isServed(object) {
+				byName[name] = object
+			}
+		case meta.CompareAge(object, other) < 0:
+			byName[name] = object
+		}
+	}
+	return byName
+}
+
+// compare adds a change for each manifest that differs, and returns the resources without a manifest.
+//
+// A manifest belongs to the resource with its name in Kafka, whatever their metadata.name. Otherwise a
+// renamed manifest would prune its topic and create an empty one.
+func (p *Plan) compare(set *validate.Set, running []meta.Object, read func(meta.Object) fields) (orphans []meta.Object) {
+	p.before = running
+	byName := holders(running)
+	byStoreName := make(map[Name]meta.Object, len(running))
+	for _, object := range running {
+		byStoreName[storeNameOf(object)] = object
+	}
+	paired := make(map[meta.Object]bool, len(set.Manifests))
+	secrets := map[string]bool{}
+	changes := make([]*Change, len(set.Manifests))
+	for i, m := range set.Manifests {
+		wanted := withoutState(m.Object)
+		c := &Change{Action: Create, Name: nameOf(wanted), File: m.File, Line: m.Line, wanted: wanted}
+		c.running = byName[c.Name]
+		paired[c.running] = true
+		changes[i] = c
+		if c.Kind == meta.KindSecret {
+			secrets[c.Name.Name] = true
+		}
+	}
+	for _, c := range changes {
+		if other := byStoreName[storeNameOf(c.wanted)]; c.running == nil && other != nil {
+			c.takeOver(other, paired[other])
+			paired[other] = true
+		}
+		if c.running != nil {
+			c.Action = Update
+			c.adoptName(secrets)
+		}
+		c.compareWith(c.running, read)
+		if c.Action == Update && len(c.Fields) == 0 {
+			p.kept = append(p.kept, c)
+		} else {
+			p.Changes = append(p.Changes, c)
+		}
+	}
+	p.Unchanged = len(p.kept)
+	return slices.DeleteFunc(slices.Clone(running), func(object meta.Object) bool { return paired[object] })
+}
+
+// takeOver is for a manifest with the metadata.name of a resource that stands for something else.
+func (c *Change) takeOver(other meta.Object, hasManifest bool) {
+	if !hasManifest && c.Kind != meta.KindTopic {
+		c.running = other
+		return
+	}
+	c.Refused = fmt.Sprintf("the resource %s is that of %s; give this manifest another metadata.name",
+		other.Meta().Name, nameOf(other))
+	if !hasManifest {
+		c.Refused = "a topic cannot be renamed: " + c.Refused
+	}
+}
+
+// adoptName gives the manifest the metadata.name of its resource, and keeps what its own name meant.
+func (c *Change) adoptName(secrets map[string]bool) {
+	own, stored := c.wanted.Meta(), c.running.Meta()
+	if own.Name == stored.Name {
+		return
+	}
+	if user, ok := c.wanted.(*meta.KafkaUser); ok && user.Spec.Authentication["type"] == auth.TypeScramSHA512 {
+		if secret, _, explicit := kube.PasswordSecret(user); !explicit && secrets[secret] {
+			user.Spec.Authentication["password"] = map[string]any{"name": secret}
+		}
+	}
+	c.renamed = true
+	own.Name, own.Namespace = stored.Name, stored.Namespace
+	if name := meta.PartsOf(c.wanted).KafkaName; name != nil {
+		*name = c.Name.Name
+	}
+}
+
+// compareWith sets the fields that differ. old is nil for a new resource.
+func (c *Change) compareWith(old meta.Object, read func(meta.Object) fields) {
+	before := fields{}
+	if old != nil {
+		before = read(old)
+	}
+	// A manifest without a count leaves the topic the partitions that it has.
+	if topic, ok := old.(*meta.KafkaTopic); ok && c.wanted.(*meta.KafkaTopic).Spec.Partitions == nil {
+		count := partitionsOf(topic)
+		if topic.Status.PartitionCount > 0 {
+			count = &topic.Status.PartitionCount
+		}
+		c.wanted.(*meta.KafkaTopic).Spec.Partitions = count
+	}
+	after := read(c.wanted)
+	if old != nil {
+		before.set("name", specName(old))
+		after.set("name", c.Name.Name)
+	}
+	maps.DeleteFunc(before, func(key fieldKey, value fieldValue) bool {
+		_, given := after[key]
+		return !given && (value.hidden || strings.HasPrefix(key.name, "config.mirror.")) // a broker keeps these
+	})
+	c.Fields = changedFields(before, after)
+}
+
+// specName differs from nameOf while the renaming of a topic is refused.
+func specName(object meta.Object) string {
+	if topic, ok := object.(*meta.KafkaTopic); ok {
+		return topic.KafkaName()
+	}
+	return nameOf(object).Name
+}
+
+func changedFields(before, after fields) (changes []FieldChange) {
+	all := maps.Clone(before)
+	maps.Copy(all, after)
+	keys := slices.SortedFunc(maps.Keys(all), func(a, b fieldKey) int {
+		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.item, b.item))
+	})
+	for _, key := range keys {
+		old, had := before[key]
+		next, has := after[key]
+		if had == has && old == next {
+			continue
+		}
+		change := FieldChange{Field: key.name, Hidden: old.hidden || next.hidden}
+		if had && !change.Hidden {
+			change.Before = &old.text
+		}
+		if has && !change.Hidden {
+			change.After = &next.text
+		}
+		changes = append(changes, change)
+	}
+	return changes
+}
+
+// isPrunable leaves out the topics that a broker needs.
+func isPrunable(object meta.Object) bool {
+	topic, ok := object.(*meta.KafkaTopic)
+	return !ok || !topic.Internal() && !meta.IsInternalTopicName(topic.ClaimedName())
+}
+
+func (p *Plan) prune(orphans []meta.Object) {
+	for _, object := range orphans {
+		if isPrunable(object) {
+			p.Changes = append(p.Changes, &Change{Action: Prune, Name: nameOf(object), running: object})
+		}
+	}
+	if slices.ContainsFunc(orphans, func(o meta.Object) bool { return o.ResourceKind() == meta.KindSchema }) {
+		p.note("a pruned KafkaSchema leaves its subject in the registry; kaas schemas delete removes that")
+	}
+}
+
+func (p *Plan) sortChanges() {
+	kinds := append(meta.AllKinds(), meta.KindSecret)
+	slices.SortStableFunc(p.Changes, func(a, b *Change) int {
+		byKind := cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))
+		return cmp.Or(byKind, cmp.Compare(a.Name.Name, b.Name.Name))
+	})
+}
+
+func setOf(object meta.Object) string { return object.Meta().Annotations[resourceapi.SetAnnotation] }
+
+// someNames lists the first few names.
+func someNames(names []Name) string {
+	const shown = 5
+	var texts []string
+	for _, name := range names[:min(len(names), shown)] {
+		texts = append(texts, name.String())
+	}
+	if len(names) > shown {
+		texts = append(texts, fmt.Sprintf("and %d more", len(names)-shown))
+	}
+	return strings.Join(texts, ", ")
+}

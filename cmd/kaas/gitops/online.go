@@ -1,0 +1,454 @@
+package gitops
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kaas/admin/resourceapi"
+	"kaas/cmd/kaas/cli"
+	"kaas/cmd/kaas/gitops/loss"
+	"kaas/cmd/kaas/validate"
+	"kaas/codec/extension"
+	"kaas/internal/clock"
+	"kaas/internal/limits"
+	"kaas/kube"
+	"kaas/meta"
+	"kaas/meta/config"
+)
+
+const (
+	// A request is small enough to end well within the timeout. A larger manifest goes alone.
+	changesPerWrite = 100
+	bytesPerWrite   = 512 << 10
+	// replanPause grows with each attempt in a row.
+	replanPause = 100 * time.Millisecond
+)
+
+// Broker is what a plan needs of a running broker.
+type Broker interface {
+	Resources(ctx context.Context, kind meta.Kind, names ...string) ([]meta.Object, error)
+	WriteResources(context.Context, resourceapi.Write) ([]resourceapi.Result, error)
+	Defaults(context.Context) (map[string]string, error)
+	Estimate(context.Context, []loss.Loss) error
+	CheckSchemas(context.Context, *validate.Set) error
+}
+
+// Connection is the Broker of a session.
+type Connection struct {
+	*cli.Session
+	// Given are the options that the session was made from, which also find the registry.
+	Given cli.Options
+}
+
+// Defaults implements Broker.
+func (c Connection) Defaults(ctx context.Context) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return loss.Defaults(ctx, c.Session)
+}
+
+// Estimate implements Broker.
+func (c Connection) Estimate(ctx context.Context, losses []loss.Loss) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return loss.Estimate(ctx, c.Session, losses)
+}
+
+// CheckSchemas implements Broker.
+func (c Connection) CheckSchemas(ctx context.Context, set *validate.Set) error {
+	return cli.RunSchemas(ctx, c.Given, set.CheckSchemas)
+}
+
+// Run compares one directory with one broker.
+type Run struct {
+	Options
+	Broker Broker
+	Dir    *validate.Set
+	// Patience is how long an apply waits while no resource becomes Ready.
+	Patience time.Duration
+
+	checkedSchemas bool
+}
+
+// staleError says that a new plan may succeed.
+type staleError struct{ error }
+
+func isStale(err error) bool {
+	_, stale := errors.AsType[staleError](err)
+	return stale
+}
+
+// Diff writes nothing. Without an error, the plan could be applied. The plan is nil if the broker's
+// resources could not be read.
+func (r *Run) Diff(ctx context.Context) (*Plan, error) {
+	for attempt := 1; ; attempt++ {
+		p, err := r.plan(ctx)
+		if p == nil {
+			return nil, err
+		}
+		if !isStale(err) || !mayRepeat(ctx, attempt) {
+			p.Findings = append(p.Findings, r.Dir.Result().Findings...)
+			return p, p.finish(cmp.Or(err, p.blocker()))
+		}
+	}
+}
+
+func mayRepeat(ctx context.Context, attempt int) bool {
+	return attempt < limits.ClientPlanAttempts && clock.Sleep(ctx, time.Duration(attempt)*replanPause)
+}
+
+func (r *Run) plan(ctx context.Context) (*Plan, error) {
+	running, err := r.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := newPlan(r.Options)
+	orphans := p.compare(r.Dir, running, shownFields)
+	orphans = slices.DeleteFunc(orphans, func(o meta.Object) bool {
+		return r.Set == "" || setOf(o) != r.Set || !isPrunable(o) || !isComplete(r.Dir)
+	})
+	if r.Prune {
+		p.prune(orphans)
+		p.keepNeededSecrets()
+	} else {
+		for _, object := range orphans {
+			p.Prunable = append(p.Prunable, nameOf(object))
+		}
+	}
+	err = r.compareHidden(ctx, p)
+	p.sortChanges()
+	p.addNotes()
+	if err != nil || len(p.Changes) == 0 {
+		return p, err
+	}
+	if err := r.dryRun(ctx, p); err != nil {
+		return p, err
+	}
+	return p, errors.Join(r.weigh(ctx, p), r.checkSchemas(ctx, p))
+}
+
+// list reads the kinds that the directory has or could prune, and those that decide about losses.
+func (r *Run) list(ctx context.Context) (running []meta.Object, _ error) {
+	needed := map[meta.Kind]bool{meta.KindTopic: true, meta.KindBrokerConfig: true}
+	for _, m := range r.Dir.Manifests {
+		needed[m.Object.ResourceKind()] = true
+	}
+	for _, kind := range append(meta.AllKinds(), meta.KindSecret) {
+		if !needed[kind] && r.Set == "" {
+			continue
+		}
+		objects, err := r.Broker.Resources(ctx, kind)
+		if errors.Is(err, extension.ErrUnknown) {
+			return nil, fmt.Errorf("%w; only kaas diff --against works without it", extension.ErrUnknown)
+		}
+		if err != nil {
+			return nil, err
+		}
+		running = append(running, objects...)
+	}
+	return running, nil
+}
+
+// shownFields leaves out what a broker does not list.
+func shownFields(object meta.Object) fields {
+	f := fieldsOf(object)
+	maps.DeleteFunc(f, func(_ fieldKey, value fieldValue) bool { return value.hidden })
+	return f
+}
+
+// hiddenProbe returns the running resource with the manifest's passwords or keys, or nil if the
+// manifest has none.
+func (c *Change) hiddenProbe() (_ meta.Object, field string) {
+	switch wanted := c.wanted.(type) {
+	case *meta.Secret:
+		probe := *wanted
+		if c.running != nil {
+			probe.Metadata = *withoutState(c.running).Meta()
+		}
+		return &probe, secretField
+	case *meta.KafkaUser:
+		if !hasKeys(wanted) {
+			break
+		}
+		probe := withoutState(cmp.Or(c.running, c.wanted)).(*meta.KafkaUser)
+		probe.Spec.Authentication = wanted.Spec.Authentication
+		return probe, keysField
+	case *meta.KafkaBrokerConfig:
+		probe := withoutState(cmp.Or(c.running, c.wanted)).(*meta.KafkaBrokerConfig)
+		passwords := maps.Clone(wanted.Spec.Config)
+		maps.DeleteFunc(passwords, func(name string, _ any) bool {
+			return !isSensitive(name, config.AnyBrokerKey(meta.DottedConfigKey(name)))
+		})
+		if len(passwords) == 0 {
+			break
+		}
+		maps.Copy(passwords, probe.Spec.Config)
+		probe.Spec.Config = passwords
+		return probe, "config (passwords)"
+	}
+	return nil, ""
+}
+
+// compareHidden asks the broker whether it has the manifests' passwords and keys.
+func (r *Run) compareHidden(ctx context.Context, p *Plan) error {
+	var probes, probed []*Change
+	for _, c := range slices.Concat(p.Changes, p.kept) {
+		probe, field := c.hiddenProbe()
+		hidden := []FieldChange{{Field: field, Hidden: true}}
+		switch {
+		case probe == nil:
+		case c.running == nil:
+			c.Fields = append(c.Fields, hidden...)
+		default:
+			probes = append(probes, &Change{Name: c.Name, Fields: hidden, running: c.running, wanted: probe})
+			probed = append(probed, c)
+		}
+	}
+	results, err := r.check(ctx, probes)
+	if err != nil {
+		return err
+	}
+	for i, c := range probed {
+		if results[i].Unchanged {
+			continue
+		}
+		if len(c.Fields) == 0 {
+			p.Changes = append(p.Changes, c)
+		}
+		c.Fields = append(c.Fields, probes[i].Fields...)
+	}
+	p.kept = slices.DeleteFunc(p.kept, func(c *Change) bool { return len(c.Fields) > 0 })
+	p.Unchanged = len(p.kept)
+	return nil
+}
+
+// keepNeededSecrets refuses to prune the password of a user that stays.
+func (p *Plan) keepNeededSecrets() {
+	users := map[string]string{}
+	for _, object := range p.after(p.Changes) {
+		if user, ok := object.(*meta.KafkaUser); ok {
+			if secret, _, explicit := kube.PasswordSecret(user); explicit {
+				users[secret] = user.KafkaName()
+			}
+		}
+	}
+	for _, c := range p.Changes {
+		if user, needed := users[c.Name.Name]; needed && c.Action == Prune && c.Kind == meta.KindSecret {
+			c.Refused = fmt.Sprintf("it has the password of the user %s; put its manifest back", user)
+		}
+	}
+}
+
+// hasIgnoredLabel reports whether a manifest asks for a label that only the broker sets.
+func (c *Change) hasIgnoredLabel() bool {
+	return slices.ContainsFunc(c.Fields, func(f FieldChange) bool {
+		return f.After != nil && strings.HasPrefix(f.Field, "labels.kaas.io/")
+	})
+}
+
+func (p *Plan) addNotes() {
+	var ofNoSet, ofOtherSets, labelled []Name
+	for _, c := range slices.Concat(p.Changes, p.kept) {
+		if c.hasIgnoredLabel() {
+			labelled = append(labelled, c.Name)
+		}
+		switch {
+		case c.running == nil || setOf(c.running) == p.options.Set:
+		case setOf(c.running) == "":
+			ofNoSet = append(ofNoSet, c.Name)
+		default:
+			ofOtherSets = append(ofOtherSets, c.Name)
+		}
+	}
+	if len(labelled) > 0 {
+		p.note("an apply does not set labels below kaas.io/, so no policy sees those of: %s", someNames(labelled))
+	}
+	if len(ofNoSet) > 0 {
+		p.note("the set %s did not create these resources, so it updates them and never prunes them: %s",
+			p.options.Set, someNames(ofNoSet))
+	}
+	if len(ofOtherSets) > 0 {
+		p.note("only an apply with the --set that created them can change these resources: %s", someNames(ofOtherSets))
+	}
+	for _, c := range p.kept {
+		if ready := meta.ReadyCondition(c.running); ready != nil && ready.Status == "False" {
+			p.note("%v is not Ready: %s", c.Name, reasonOf(ready))
+		}
+	}
+}
+
+// dryRun finds the changes that the broker refuses, and the topics that come back from the trash.
+func (r *Run) dryRun(ctx context.Context, p *Plan) error {
+	asked := slices.DeleteFunc(slices.Clone(p.Changes), func(c *Change) bool { return c.Refused != "" })
+	linkSecrets(asked)
+	results, err := r.check(ctx, asked)
+	if err != nil {
+		return err
+	}
+	same := map[*Change]bool{}
+	for i, c := range asked {
+		switch result := results[i]; {
+		case result.Error != nil:
+			c.Refused = refusalOf(result.Error)
+		case result.Unchanged && c.Action == Update: // the difference is one that the broker keeps
+			same[c] = true
+			p.kept = append(p.kept, c)
+		case len(result.Restored) > 0:
+			trashed := meta.NewObject(meta.KindTopic)
+			if err := cli.DecodeResource(result.Restored, trashed); err != nil {
+				return err
+			}
+			c.Action, c.trashed = Restore, trashed
+			c.compareWith(trashed, shownFields)
+			p.before = append(p.before, trashed)
+		}
+	}
+	p.Changes = slices.DeleteFunc(p.Changes, func(c *Change) bool { return same[c] })
+	p.Unchanged = len(p.kept)
+	return nil
+}
+
+// linkSecrets tells each user of the change of its Secret.
+func linkSecrets(changes []*Change) {
+	secrets := map[string]*Change{}
+	for _, c := range changes {
+		if c.Kind == meta.KindSecret && c.Action != Prune {
+			secrets[c.Name.Name] = c
+		}
+	}
+	for _, c := range changes {
+		if user, ok := c.wanted.(*meta.KafkaUser); ok {
+			name, _, _ := kube.PasswordSecret(user)
+			c.secret = secrets[name]
+		}
+	}
+}
+
+func refusalOf(err *extension.Error) string {
+	if code := kerr.TypedErrorForCode(err.Code); code != nil {
+		return fmt.Sprintf("%s (%s)", cmp.Or(err.Message, code.Description), code.Message)
+	}
+	return err.Message
+}
+
+// weigh finds the losses, and an order of the writes that causes no others.
+func (r *Run) weigh(ctx context.Context, p *Plan) (err error) {
+	var defaults map[string]string
+	if slices.ContainsFunc(p.Changes, (*Change).mayLoseData) {
+		if defaults, err = r.Broker.Defaults(ctx); err != nil {
+			return fmt.Errorf("cannot tell whether a change destroys data: %w", err)
+		}
+		p.findLosses(defaults)
+	}
+	p.order(defaults)
+	if len(p.Losses) == 0 {
+		return nil
+	}
+	if err := r.Broker.Estimate(ctx, p.Losses); err != nil {
+		p.note("not every loss has an estimate: %v", err)
+	}
+	return nil
+}
+
+func (c *Change) mayLoseData() bool {
+	return c.Kind == meta.KindBrokerConfig || c.Kind == meta.KindTopic && c.Action != Create
+}
+
+// checkSchemas needs the registry only if a schema changes. It adds its findings to the directory's.
+func (r *Run) checkSchemas(ctx context.Context, p *Plan) error {
+	writesSchema := func(c *Change) bool { return c.Kind == meta.KindSchema && c.Action != Prune }
+	if r.checkedSchemas || !slices.ContainsFunc(p.Changes, writesSchema) {
+		return nil
+	}
+	if err := r.Broker.CheckSchemas(ctx, r.Dir); err != nil {
+		return fmt.Errorf("cannot check the schemas: %w", err)
+	}
+	r.checkedSchemas = true
+	return nil
+}
+
+// check returns the results of a dry run.
+func (r *Run) check(ctx context.Context, changes []*Change) (all []resourceapi.Result, _ error) {
+	for len(changes) > 0 {
+		results, err := r.sendSome(ctx, resourceapi.Write{Set: r.Set, DryRun: true}, changes)
+		if err != nil {
+			return nil, err
+		}
+		for i, result := range results {
+			if err := staleness(changes[i], result); err != nil {
+				return nil, err
+			}
+		}
+		all, changes = append(all, results...), changes[len(results):]
+	}
+	return all, nil
+}
+
+// staleness returns a staleError if a change has failed for a reason that may pass.
+func staleness(c *Change, result resourceapi.Result) error {
+	switch {
+	case result.Conflict && c.running == nil:
+		return staleError{fmt.Errorf("%v: a resource has its name, and is new or one that you may not describe", c.Name)}
+	case result.Conflict:
+		return staleError{fmt.Errorf("%v keeps changing; try again when nothing else writes it", c.Name)}
+	case result.Error != nil && kerr.IsRetriable(result.Error):
+		return staleError{fmt.Errorf("%v: %s", c.Name, refusalOf(result.Error))}
+	}
+	return nil
+}
+
+// sendSome sends the first of the changes, and returns a result for each that it has sent.
+func (r *Run) sendSome(ctx context.Context, write resourceapi.Write, changes []*Change) ([]resourceapi.Result, error) {
+	sizeBytes, sent := 0, map[*Change]bool{}
+	for _, c := range changes[:min(len(changes), changesPerWrite)] {
+		change, err := c.encode()
+		if err != nil {
+			return nil, err
+		}
+		sizeBytes += len(change.Object)
+		if sizeBytes > bytesPerWrite && len(sent) > 0 {
+			break
+		}
+		write.Changes, sent[c] = append(write.Changes, change), true
+	}
+	count := len(sent)
+	// In a dry run, the broker knows only those new Secrets that are in the same call.
+	for _, c := range changes[:count] {
+		if !write.DryRun || c.secret == nil || sent[c.secret] {
+			continue
+		}
+		change, err := c.secret.encode()
+		if err != nil {
+			return nil, err
+		}
+		write.Changes, sent[c.secret] = append(write.Changes, change), true
+	}
+	results, err := r.Broker.WriteResources(ctx, write)
+	if err != nil {
+		return nil, err
+	}
+	return results[:count], nil
+}
+
+func (c *Change) encode() (change resourceapi.Change, err error) {
+	change = resourceapi.Change{Kind: c.Kind, Name: cmp.Or(c.wanted, c.running).Meta().Name, Prune: c.wanted == nil}
+	if c.running != nil {
+		change.ResourceVersion = c.running.Meta().ResourceVersion
+	}
+	if c.wanted == nil {
+		return change, nil
+	}
+	if change.Object, err = json.Marshal(c.wanted); err != nil {
+		return change, fmt.Errorf("%v: %w", c.Name, err)
+	}
+	return change, nil
+}
