@@ -122,6 +122,8 @@ func sharedPerRequest(own, others []record.Write) writes {
 		case unmatched[w.Variable] < 0:
 		case strings.HasPrefix(w.Function, "bufpool.(*Buf)."):
 			// A buffer may pass from one loop's cache to another's. They never have it at once.
+		case strings.HasPrefix(w.Function, "segment.(*TailChunk)."):
+			// So may a chunk, through its pool. It belongs to one partition at a time.
 		case w.Lock:
 			counts["lock in "+w.Function] += 1.0 / requests
 		default:
