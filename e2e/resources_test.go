@@ -117,8 +117,8 @@ func TestDeletedUser(t *testing.T) {
 	})
 }
 
-// TestGitPull does what docs/resources.md says of git: topics in a repository, a broker
-// on a clone, changes by requests and by others.
+// TestGitPull checks what docs/reference/manifests.md says of a clone as the directory: topics in a
+// repository, a broker on a clone, changes by requests and by others.
 func TestGitPull(t *testing.T) {
 	t.Parallel()
 	if targetIsKafka() {
