@@ -75,4 +75,61 @@ func TestManifestsOfApacheKafka(t *testing.T) {
 		}
 	}
 	commandLine{t, nil}.ok("", "validate "+dir)
+	if targetIsKafka() {
+		return
+	}
+
+	// A new kaas becomes what Kafka is.
+	first := commandLine{t, []string{"--bootstrap", startBroker(t, settings...).Address}}
+	first.ok("", "apply "+dir)
+	first.ok("", "diff "+dir)
+	first.prints("quotas list", kafka.ok("", "quotas list"))
+	for _, user := range []string{"alice", "CN=bob,O=Shop", "*"} {
+		list := "acls list -o json --principal " + user
+		first.prints(list, kafka.ok("", list))
+	}
+	first.ok("hunter2-hunter2", "users set alice")
+	first.ok("", "diff "+dir)
+	first.shows("users describe alice", "alice True")
+
+	// So does a second one from the manifests of the first, with what admin requests have changed.
+	first.ok("", "quotas set --user alice consumer_byte_rate=4096")
+	first.ok("", "topics create null -p 3")
+	dir, text = first.saveManifests()
+	first.ok("", "diff "+dir)
+	second := commandLine{t, []string{"--bootstrap", startBroker(t, settings...).Address}}
+	second.ok("", "apply "+dir)
+	second.ok("", "diff "+dir)
+	second.prints("quotas list", first.ok("", "quotas list"))
+	if _, again := second.saveManifests(); again != text {
+		t.Errorf("the first kaas has\n%s\nand the second\n%s", text, again)
+	}
+}
+
+func TestManifestsOfARegistry(t *testing.T) {
+	t.Parallel()
+	if targetIsKafka() {
+		t.Skip("Apache Kafka has no schema registry")
+	}
+	start := func() commandLine {
+		b := startBrokerWithoutDisk(t, "schema.registry.listeners=http://"+freeAddress(t))
+		return commandLine{t, []string{"--bootstrap", b.Address}}
+	}
+	source, target, dir := start(), start(), t.TempDir()
+	for _, fields := range []string{"int32 cents = 1;", "int32 cents = 1; int32 unit = 2;"} {
+		source.ok(`syntax = "proto3"; message Money { `+fields+` }`, "schemas register shared/money - --type protobuf")
+	}
+	source.ok(`syntax = "proto3"; import "money.proto"; message Bill { Money total = 1; }`,
+		"schemas register bills - --type protobuf --reference money.proto=shared/money")
+	source.ok(orderWith(), "schemas register orders-value - --type avro")
+	source.ok("", "schemas compatibility orders-value --set FULL")
+	text, versions := source.ok("", "schemas list -o yaml"), source.ok("", "schemas list bills orders-value shared/money")
+	must(t, os.WriteFile(filepath.Join(dir, "schemas.yaml"), []byte(text), 0o600))
+	for _, c := range []commandLine{source, target} {
+		c.ok("", "apply "+dir)
+		c.ok("", "diff "+dir)
+		c.prints("schemas list -o yaml", text)
+		c.shows("schemas compatibility orders-value", "FULL false")
+	}
+	source.prints("schemas list bills orders-value shared/money", versions)
 }
