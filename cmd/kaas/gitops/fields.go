@@ -98,11 +98,7 @@ func (f fields) addMetadata(m *meta.ObjectMeta) {
 }
 
 // isToolsAnnotation reports whether kaas or a tool writes an annotation, and not a manifest's author.
-// A quota override does count, because an apply removes it.
 func isToolsAnnotation(name string) bool {
-	if name == meta.QuotaOverrideAnnotation {
-		return false
-	}
 	prefix, _, _ := strings.Cut(name, "/")
 	return slices.Contains([]string{"kaas.io", "kubectl.kubernetes.io", "argocd.argoproj.io"}, prefix)
 }
@@ -193,7 +189,11 @@ func (f fields) addUser(user *meta.KafkaUser) {
 		f.set("quotas", jsonText(user.Spec.Quotas))
 		return
 	}
-	f.addRates("quotas.", parsed.Quotas)
+	// An apply removes an override, so the manifest is compared with the quotas that are in force.
+	if parsed.QuotaOverride, err = auth.ParseQuotaOverride(user); err != nil {
+		f.set("annotations."+meta.QuotaOverrideAnnotation, user.Metadata.Annotations[meta.QuotaOverrideAnnotation])
+	}
+	f.addRates("quotas.", parsed.QuotasInForce())
 	for _, b := range parsed.Bindings() {
 		f.addItem(aclField, fmt.Sprintf("%v %v on %v %v %q from %s",
 			b.Permission, b.Operation, b.Resource.Pattern, b.Resource.Type, b.Resource.Name, b.Host))
