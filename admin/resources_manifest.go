@@ -20,7 +20,7 @@ import (
 // This file turns the manifest of a change into the resource to store.
 
 const (
-	// ownPrefix begins the labels and annotations that only kaas sets.
+	// ownPrefix begins the annotations that only kaas sets.
 	ownPrefix    = "kaas.io/"
 	argoCDPrefix = "argocd.argoproj.io/"
 	scramField   = "scram"
@@ -90,7 +90,8 @@ func (a *Admin) keepOwn(after, before meta.Object, set string) *failure {
 	if id := next.Annotations[meta.TopicIDAnnotation]; id != "" && id != last.Annotations[meta.TopicIDAnnotation] {
 		return fail(kerr.InvalidRequest, "remove the annotation %s; kaas trash restore gives a topic other records", meta.TopicIDAnnotation)
 	}
-	next.Labels, next.Annotations = a.withOwnKeys(next.Labels, last.Labels), a.withOwnKeys(next.Annotations, last.Annotations)
+	next.Labels = a.withOwnKeys(a.isOwnLabel, next.Labels, last.Labels)
+	next.Annotations = a.withOwnKeys(isOwnAnnotation, next.Annotations, last.Annotations)
 	if before == nil {
 		if set != "" {
 			next.Annotations[resourceapi.SetAnnotation] = set
@@ -141,11 +142,17 @@ func authenticationType(authentication map[string]any) string {
 // isMirrorKey finds what kaas mirror promote sets. Without it, a copy would follow its source again.
 func isMirrorKey(key string) bool { return strings.HasPrefix(meta.DottedConfigKey(key), "mirror.") }
 
+// isOwnLabel leaves other labels below kaas.io/ to manifests, because policies may read them.
+func (a *Admin) isOwnLabel(key string) bool {
+	return key == meta.InternalLabel || key == meta.ClusterLabel && a.RemoteStore
+}
+
+func isOwnAnnotation(key string) bool {
+	return strings.HasPrefix(key, ownPrefix) || key == lastAppliedAnnotation
+}
+
 // withOwnKeys returns the labels or annotations of a manifest, with those of kaas as they are stored.
-func (a *Admin) withOwnKeys(given, stored map[string]string) map[string]string {
-	isOwn := func(key string) bool {
-		return strings.HasPrefix(key, ownPrefix) && (key != meta.ClusterLabel || a.RemoteStore) || key == lastAppliedAnnotation
-	}
+func (a *Admin) withOwnKeys(isOwn func(key string) bool, given, stored map[string]string) map[string]string {
 	merged := map[string]string{}
 	for key, value := range stored {
 		if isOwn(key) || a.Config.AdminArgoCDEnabled && strings.HasPrefix(key, argoCDPrefix) {

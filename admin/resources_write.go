@@ -371,10 +371,12 @@ func (w *resourceWriter) checkPolicyInputs(c *resourceChange) *failure {
 		return nil
 	}
 	policies := w.Config.AlterConfigPolicy + " " + w.Config.DeleteTopicPolicy
-	differ := func(a, b map[string]string) bool { return !maps.Equal(w.withOwnKeys(a, nil), w.withOwnKeys(b, nil)) }
+	differ := func(isOwn func(string) bool, a, b map[string]string) bool {
+		return !maps.Equal(w.withOwnKeys(isOwn, a, nil), w.withOwnKeys(isOwn, b, nil))
+	}
 	before, after := last.Meta(), c.after.Meta()
-	if strings.Contains(policies, "labels") && differ(before.Labels, after.Labels) ||
-		strings.Contains(policies, "annotations") && differ(before.Annotations, after.Annotations) {
+	if strings.Contains(policies, "labels") && differ(w.isOwnLabel, before.Labels, after.Labels) ||
+		strings.Contains(policies, "annotations") && differ(isOwnAnnotation, before.Annotations, after.Annotations) {
 		if refusal := w.require(clusterRight(auth.OperationAlter)); refusal != nil {
 			refusal.message += ", because a policy reads the labels or annotations that would change"
 			return refusal

@@ -61,7 +61,7 @@ type Change struct {
 	// Object is the manifest, without a status. The broker sets SetAnnotation at a creation, and keeps
 	// what is its own and not the manifest's, such as a topic's id and a user's password.
 	//
-	// Labels and annotations below kaas.io/ are the broker's, and those of a manifest are ignored. It is
+	// Annotations below kaas.io/ and the labels that kaas sets are ignored in a manifest. It is
 	// refused if it asks for a topic id or has a quota override. An update removes kaas.io/quota-override,
 	// so that spec.quotas is in force. If the manifest omits them, it keeps a broker's sensitive keys,
 	// a topic's mirror.* keys, and a user's SCRAM keys unless the type of its login changes.

@@ -376,3 +376,14 @@ func TestTopicAndDefaultsSwapTheirLimits(t *testing.T) {
 		r.mustApply(Options{Set: "test"}, set(bounds{9e9, 0}, bounds{1e9, 9e9})...)
 	})
 }
+
+func TestLabelOfAManifestProtectsItsTopic(t *testing.T) {
+	const protected = `{apiVersion: kaas.io/v1alpha1, kind: KafkaTopic, metadata: {name: a, labels: {kaas.io/protected: "true"}}, spec: {}}`
+	withRig(t, func(r *rig) {
+		other := topic("other", "")
+		r.mustApply(everything, protected, other)
+		r.mustRefuse(everything, "! prune KafkaTopic a", other)
+		r.mustApply(everything, topic("a", ""), other)
+		expectText(t, r.mustApply(everything, other), "prune: 1,")
+	}, kaastest.WithConfig("delete.topic.policy", `!("kaas.io/protected" in labels)`))
+}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -248,19 +247,9 @@ func (p *Plan) keepNeededSecrets() {
 	}
 }
 
-// hasIgnoredLabel reports whether a manifest asks for a label that only the broker sets.
-func (c *Change) hasIgnoredLabel() bool {
-	return slices.ContainsFunc(c.Fields, func(f FieldChange) bool {
-		return f.After != nil && strings.HasPrefix(f.Field, "labels.kaas.io/")
-	})
-}
-
 func (p *Plan) addNotes() {
-	var ofNoSet, ofOtherSets, labelled []Name
+	var ofNoSet, ofOtherSets []Name
 	for _, c := range slices.Concat(p.Changes, p.kept) {
-		if c.hasIgnoredLabel() {
-			labelled = append(labelled, c.Name)
-		}
 		switch {
 		case c.running == nil || setOf(c.running) == p.options.Set:
 		case setOf(c.running) == "":
@@ -268,9 +257,6 @@ func (p *Plan) addNotes() {
 		default:
 			ofOtherSets = append(ofOtherSets, c.Name)
 		}
-	}
-	if len(labelled) > 0 {
-		p.note("an apply does not set labels below kaas.io/, so no policy sees those of: %s", someNames(labelled))
 	}
 	if len(ofNoSet) > 0 {
 		p.note("the set %s did not create these resources, so it updates them and never prunes them: %s",
