@@ -70,7 +70,6 @@ func (p *Plan) following(earlier *Plan) *Plan {
 	for _, c := range p.Changes {
 		pending[c.Name] = true
 	}
-	all.Unchanged = len(p.kept)
 	for _, c := range done {
 		if c.Action != Prune && !pending[c.Name] {
 			all.Unchanged--

@@ -387,3 +387,15 @@ func TestLabelOfAManifestProtectsItsTopic(t *testing.T) {
 		expectText(t, r.mustApply(everything, other), "prune: 1,")
 	}, kaastest.WithConfig("delete.topic.policy", `!("kaas.io/protected" in labels)`))
 }
+
+func TestRegisteredSchemaIsNoDifference(t *testing.T) {
+	withRig(t, func(r *rig) {
+		schema := func(more string) string { return manifest("KafkaSchema", "s", `schema: '"string"'`+more) }
+		r.mustApply(everything, schema(", compatibility: FULL"))
+		r.mustApply(everything, topic("a", "")) // the subject outlives its resource
+		for _, same := range []string{"", ", compatibility: FULL"} {
+			expectText(t, r.mustApply(Options{}, schema(same)), "create: 0,", "unchanged: 1,")
+		}
+		expectText(t, r.mustApply(Options{}, schema(", compatibility: NONE")), "create: 1,")
+	}, kaastest.WithSchemaRegistry())
+}

@@ -132,7 +132,20 @@ func (r *Run) plan(ctx context.Context) (*Plan, error) {
 	if err := r.dryRun(ctx, p); err != nil {
 		return p, err
 	}
-	return p, errors.Join(r.weigh(ctx, p), r.checkSchemas(ctx, p))
+	err = r.checkSchemas(ctx, p)
+	p.dropRegistered(r.Dir)
+	return p, errors.Join(r.weigh(ctx, p), err)
+}
+
+// dropRegistered creates no resource for a subject that already is as its manifest says, such as one
+// that was registered through the REST API and then printed with -o yaml.
+func (p *Plan) dropRegistered(dir *validate.Set) {
+	var present []*Change
+	present, p.Changes = split(p.Changes, func(c *Change) bool {
+		return c.Kind == meta.KindSchema && c.Action == Create && dir.Registered(c.Name.Name)
+	})
+	p.Changes = append([]*Change{}, p.Changes...) // JSON has a list, not null
+	p.Unchanged += len(present)
 }
 
 // list reads the kinds that the directory has or could prune, and those that decide about losses.

@@ -86,6 +86,7 @@ func (c *checker) addVerdict(r resource, reconciled meta.Object) {
 	message := fmt.Sprintf("%s: %s (%s)", nameOf(r.object), ready.Message, ready.Reason)
 	kind := r.object.ResourceKind()
 	switch {
+	case ready.Reason == "SecretNotFound" && c.isSet: // the broker may have it, and otherwise says so
 	case ready.Reason == "SecretNotFound": // Secrets are seldom kept beside the manifests
 		c.add(r.file, r.locate(ready.Message), severityWarning, message)
 	case ready.Reason == "UnmatchedACLHost":

@@ -28,12 +28,14 @@ type Schemas struct {
 	levels map[string]check.Level
 	// undecided is the severity of what only a registry can decide.
 	undecided string
+	// present has the subjects whose manifest would change nothing in the registry.
+	present map[string]bool
 }
 
 func newSchemas(dir string) *Schemas {
 	s := &Schemas{
 		checker: *newChecker(), dir: dir, registry: newMemoryRegistry(), levels: map[string]check.Level{},
-		undecided: severityError,
+		undecided: severityError, present: map[string]bool{},
 	}
 	s.onlySchemas, s.Changed = true, new(0)
 	return s
@@ -123,6 +125,7 @@ func (s *Schemas) judge(ctx context.Context, m schemaManifest, about string) (ad
 		s.addSchema(m, severity, "%s.%s", strings.TrimSuffix(err.Error(), "."), about)
 		return false, err
 	}
+	s.present[m.Subject] = s.registry.offset == before.offset && registered.Version == registered.LatestVersion
 	added = s.registry.versions() > before.versions()
 	if added {
 		*s.Changed++

@@ -13,6 +13,7 @@ import (
 	"kaas/kube/filestore"
 	"kaas/meta"
 	"kaas/meta/config"
+	"kaas/registry/state"
 )
 
 // Set is a directory of manifests that kaas diff and kaas apply take as a whole. It may lack
@@ -27,6 +28,8 @@ type Set struct {
 	checker *checker
 	// unread are the errors of reading, each of which may hide a manifest.
 	unread []Finding
+	// registered is filled by CheckSchemas.
+	registered map[string]bool
 }
 
 // Manifest is a resource and the line at which it begins.
@@ -83,8 +86,12 @@ func (s *Set) CheckSchemas(ctx context.Context, remote *cli.SchemaSession) error
 		return err
 	}
 	s.addSchemaFindings(schemas)
+	s.registered = schemas.present
 	return nil
 }
+
+// Registered reports whether CheckSchemas has found all that the subject's manifest says in the registry.
+func (s *Set) Registered(subject string) bool { return s.registered[state.Canonical(subject)] }
 
 func (s *Set) schemas() *Schemas {
 	schemas := newSchemas(s.dir)
