@@ -105,6 +105,11 @@ spec:
                 description: The text of the schema.
                 minLength: 1
                 type: string
+              schemaFile:
+                description: A file with the schema, relative to the manifest, in
+                  place of spec.schema. kaas apply and kaas diff --render put its
+                  text there. Brokers read no file.
+                type: string
               subject:
                 description: The subject, such as orders-value. Defaults to metadata.name.
                 type: string

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"math"
@@ -59,7 +58,10 @@ func (s *SchemaSession) ExportSchemas(ctx context.Context, names []string, versi
 		if err != nil {
 			return about("subject "+name, err)
 		}
-		manifest.Metadata.Name = schemaResourceName(name, taken)
+		manifest.Metadata.Name = meta.NewKafkaSchema(name).Metadata.Name
+		if taken[manifest.Metadata.Name] {
+			manifest.Metadata.Name = meta.NewKafkaSchema(name + "/").Metadata.Name // which is hashed
+		}
 		if resource := resourceOf[name]; resource != nil {
 			manifest.Metadata = *resource.Meta()
 		}
@@ -124,16 +126,6 @@ func (s *SchemaSession) storedSchemas(ctx context.Context, subjects map[string]e
 		subject, found := subjects[state.Canonical(kafkaNameOf(object))]
 		return !ok || !found || subject.ID != int(resource.Status.ID)
 	}), nil
-}
-
-// schemaResourceName is meta.TopicResourceName for a subject. It avoids the names that are taken.
-func schemaResourceName(subject string, taken map[string]bool) string {
-	const prefix = "kaas-schema-"
-	if meta.IsResourceName(subject) && !strings.HasPrefix(subject, prefix) && !taken[subject] {
-		return subject
-	}
-	sum := sha256.Sum256([]byte(subject))
-	return fmt.Sprintf("%s%x", prefix, sum[:8])
 }
 
 // convertSubject returns a manifest without a name. latest remembers the latest version of subjects.

@@ -378,7 +378,7 @@ func TestTopicAndDefaultsSwapTheirLimits(t *testing.T) {
 }
 
 func TestLabelOfAManifestProtectsItsTopic(t *testing.T) {
-	const protected = `{apiVersion: kaas.io/v1alpha1, kind: KafkaTopic, metadata: {name: a, labels: {kaas.io/protected: "true"}}, spec: {}}`
+	protected := strings.Replace(topic("a", ""), "name: a", `name: a, labels: {kaas.io/protected: "true"}`, 1)
 	withRig(t, func(r *rig) {
 		other := topic("other", "")
 		r.mustApply(everything, protected, other)
