@@ -30,6 +30,15 @@ func cloneMap[K comparable, V any](m map[K]V) map[K]V {
 	return maps.Clone(m)
 }
 
+// Result returns the state that the edits so far lead to. That is the base if they change nothing.
+func (c *Change) Result() *State {
+	if diff(c.base, c.State) == nil {
+		return c.base
+	}
+	c.Version = c.base.Version + 1
+	return c.State
+}
+
 // EditTopic returns a writable copy of a topic, or nil if there is none.
 func (c *Change) EditTopic(id meta.UUID) *Topic {
 	topic := c.Topics[id]

@@ -157,11 +157,7 @@ func edit(base *State, change func(*Change) error) (*State, error) {
 	if err := change(c); err != nil {
 		return nil, err
 	}
-	if diff(base, c.State) == nil {
-		return base, nil
-	}
-	c.Version = base.Version + 1
-	return c.State, nil
+	return c.Result(), nil
 }
 
 // advance returns the state that a reader of the encoded delta gets.

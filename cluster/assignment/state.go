@@ -127,7 +127,8 @@ type Log interface {
 	// Update appends what change does to the newest state. It calls change again if another writer
 	// was first, and appends nothing if change returns an error or changes nothing. After any other
 	// error the append may have happened. change must not call Refresh or Update, and is not called
-	// after Update has returned.
+	// after Update has returned. The returned state may have later changes of other writers, which
+	// change has not seen. Change.Result is the state without them.
 	Update(ctx context.Context, change func(*Change) error) (*State, error)
 	// Hurry polls the volume more often until stop is called, unless changes are announced.
 	Hurry() (stop func())

@@ -3,7 +3,6 @@
 package controller
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -15,7 +14,6 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/cluster/lease"
-	"kaas/cluster/sharedvolume"
 	"kaas/internal/clock"
 	"kaas/internal/testkit/kubeenv"
 	"kaas/internal/testkit/testutil"
@@ -29,16 +27,6 @@ func TestMain(m *testing.M) {
 	defer shared.Stop()
 	m.Run()
 }
-
-type emptyPool struct{}
-
-func (emptyPool) Home() sharedvolume.Volume     { return sharedvolume.Volume{Name: "home"} }
-func (emptyPool) CleanUp(context.Context) error { return nil }
-func (emptyPool) ReadSizes(assignment.IncarnationID) (sharedvolume.Sizes, error) {
-	return nil, nil
-}
-
-func (s *simulation) WantedTopics() []WantedTopic { return s.wanted }
 
 // node is the membership of one broker, with a real API server.
 type node struct {

@@ -121,7 +121,9 @@ func (t *term) step(ctx context.Context) error {
 	balance := !t.DisableBalancing && !time.Now().Before(t.nextBalance)
 	defer t.warnIfSlow()()
 	var out outcome
-	state, err := t.Log.Update(ctx, func(c *assignment.Change) error {
+	// The state that Update returns may have changes that came after the plan, and need another.
+	var state *assignment.State
+	_, err := t.Log.Update(ctx, func(c *assignment.Change) error {
 		if t.epoch == 0 {
 			c.Controller, c.ControllerEpoch = t.NodeID, c.ControllerEpoch+1
 		} else if c.ControllerEpoch != t.epoch {
@@ -137,6 +139,7 @@ func (t *term) step(ctx context.Context) error {
 		if balance {
 			out.balanced = p.balance()
 		}
+		state = c.Result()
 		return nil
 	})
 	if err != nil {
