@@ -175,6 +175,9 @@ func (w *resourceWriter) awaitTrash(ctx context.Context, name string) (topic *me
 	}
 	for !arrived() {
 		if ctx.Err() != nil {
+			if err := w.CheckCreation(name, false); err != nil { // data that a start found unclaimed stays so
+				return nil, fail(kerr.TopicAlreadyExists, "%s", err)
+			}
 			return nil, fail(kerr.RequestTimedOut, "topic %s has no resource, and is not in the trash yet; "+
 				"try again, and look at the broker's log if it stays", name)
 		}

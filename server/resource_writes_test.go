@@ -13,9 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/admin/resourceapi"
+	"kaas/cluster/trash"
 	"kaas/codec/extension"
 	"kaas/internal/testkit/testutil"
+	"kaas/kube/filestore"
 	"kaas/meta"
+	"kaas/obs"
 )
 
 func (c *configured) listed(kind meta.Kind, name string) meta.Object {
@@ -130,5 +133,52 @@ func TestDryRunNamesAReadOnlyManifest(t *testing.T) {
 	c.rescan()
 	if got := c.write("shop", true, c.pruneOf("orders"))[0]; got.Error == nil || !strings.Contains(got.Error.Message, "read-only") {
 		t.Errorf("the dry run gives %+v", got)
+	}
+}
+
+func TestCreationAfterACrashInAPrune(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(*configured){
+		"no other resource": func(*configured) {},
+		"another topic":     func(c *configured) { c.fill("other", 0, nil) },
+		"an unreadable file": func(c *configured) {
+			c.fill("other", 0, nil)
+			testutil.Must(c.t, os.WriteFile(c.manifest("broken"), []byte("{"), 0o600))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir, orders := t.TempDir(), topicCreation("orders", "")
+			c := startIn(t, dir)
+			c.mustWrite(orders)
+			id := c.images.Load().Topic("orders").ID
+			testutil.Must(t, c.client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+			prepare(c)
+			c.end()
+
+			// The store deletes the manifest, and no broker gets to write the trash entry.
+			files, err := filestore.Open(filestore.Options{Dir: c.resourcesDir, Logger: obs.Discard(), NoNotify: true})
+			testutil.Must(t, err)
+			pruned, err := files.Get(t.Context(), meta.KindTopic, "orders")
+			testutil.Must(t, err)
+			testutil.Must(t, errors.Join(files.DeleteUnchanged(t.Context(), pruned), files.Close()))
+
+			c = startIn(t, dir, "topic.trash.retention.ms=0")
+			got := c.write("shop", false, orders)[0]
+			if got.Error == nil || !errors.Is(got.Error, kerr.TopicAlreadyExists) {
+				t.Fatalf("the creation gives %+v", got)
+			}
+			// The remedy that the refusal names brings the record back.
+			switch message := got.Error.Message; {
+			case strings.Contains(message, "kaas trash restore"):
+				testutil.Must(t, c.askTrash(trash.Restore, "orders"))
+			case strings.Contains(message, "put its manifest back"):
+				testutil.Must(t, os.WriteFile(c.manifest("orders"), orders.Object, 0o600))
+				c.rescan()
+			default:
+				t.Fatalf("the refusal names no remedy: %s", message)
+			}
+			c.awaitTopic("orders", id, 1)
+		})
 	}
 }
