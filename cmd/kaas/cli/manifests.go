@@ -131,6 +131,7 @@ func (s *Session) printManifests(objects []meta.Object) error {
 	}
 	if len(objects) == 0 {
 		s.notice("there is no manifest to print")
+		out.WriteString("# no manifests\n") // kaas apply takes an empty file for a failed write
 	}
 	if out.Len() > limits.ResourceFileBytes || len(objects) > limits.ResourceFileDocuments {
 		s.notice("a file may have %d documents and %d bytes; split this output at the lines ---",
