@@ -174,8 +174,14 @@ func (w *resourceWriter) judgeUser(before, after *meta.KafkaUser) *failure {
 	if refused && len(before.Spec.Quotas) > 0 || !sameContent(hadQuotas, getsQuotas) {
 		needed = append(needed, clusterRight(auth.OperationAlterConfigs))
 	}
-	if refusal := w.require(needed...); refusal != nil || after == nil {
+	if refusal := w.require(needed...); refusal != nil {
 		return refusal
+	}
+	if after == nil {
+		if auth.UserPrefix+before.KafkaName() == w.request.Session.Principal {
+			return fail(kerr.PolicyViolation, "this is the caller's own user, and no later apply could log in; remove it as another user")
+		}
+		return nil
 	}
 	user, err := auth.ParseUser(after)
 	if err == nil {

@@ -399,3 +399,20 @@ func TestRegisteredSchemaIsNoDifference(t *testing.T) {
 		expectText(t, r.mustApply(Options{}, schema(", compatibility: NONE")), "create: 1,")
 	}, kaastest.WithSchemaRegistry())
 }
+
+func TestPruningAGeneratedPasswordIsALoss(t *testing.T) {
+	withRig(t, func(r *rig) {
+		careful, generated := Options{Set: "test", Prune: true}, manifest("KafkaUser", "g", "authentication: {type: scram-sha-512}")
+		r.mustApply(careful, topic("a", ""), generated, manifest("KafkaUser", "plain", ""))
+		r.mustApply(careful, topic("a", ""), generated)
+		r.mustRefuse(careful, "a password is deleted", topic("a", ""))
+		expectText(t, r.mustApply(everything, topic("a", "")), "prune: 1,")
+	})
+}
+
+func TestCallerDoesNotPruneItsOwnUser(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.mustApply(everything, topic("a", ""), manifest("KafkaUser", "me", "userName: ANONYMOUS"))
+		r.mustRefuse(everything, "caller's own user", topic("a", ""))
+	})
+}

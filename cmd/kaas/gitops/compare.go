@@ -243,10 +243,22 @@ func isPrunable(object meta.Object) bool {
 	return !ok || !topic.Internal() && !meta.IsInternalTopicName(topic.ClaimedName())
 }
 
+// hasOnlyCopyOfPassword reports whether the password was generated or set by a request.
+func hasOnlyCopyOfPassword(user *meta.KafkaUser) bool {
+	_, _, named := kube.PasswordSecret(user)
+	return user.Spec.Authentication["type"] == auth.TypeScramSHA512 && !named
+}
+
 func (p *Plan) prune(orphans []meta.Object) {
 	for _, object := range orphans {
 		if isPrunable(object) {
 			p.Changes = append(p.Changes, &Change{Action: Prune, Name: nameOf(object), running: object})
+		}
+		if user, ok := object.(*meta.KafkaUser); ok && hasOnlyCopyOfPassword(user) {
+			p.Losses = append(p.Losses, loss.Loss{
+				Kind: meta.KindUser, Name: user.Metadata.Name,
+				Reason: "a password is deleted, and does not come back with its user's manifest",
+			})
 		}
 	}
 	if slices.ContainsFunc(orphans, func(o meta.Object) bool { return o.ResourceKind() == meta.KindSchema }) {
