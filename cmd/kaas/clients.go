@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -30,6 +31,9 @@ not answer, the others are shown and the exit status is 1. The brokers must be k
 		if err := cmp.Or(refuseEmpty(cmd, "by", "topic"), view.Check()); err != nil {
 			return err
 		}
+		if view.By != "" && len(view.ProducerIDs) > 0 {
+			return errors.New("--by does not apply to --producer-id; leave one out")
+		}
 		if watch {
 			return f.stream(cmd, func(ctx context.Context, s *cli.Session) error { return s.WatchClients(ctx, view) })
 		}
@@ -37,10 +41,9 @@ not answer, the others are shown and the exit status is 1. The brokers must be k
 	}
 	flags := cmd.Flags()
 	flags.StringVar((*string)(&view.By), "by", "", "sum the connections by this `name`: user, client-id or host")
-	flags.StringVarP(&view.Topic, "topic", "t", "", "show who writes and who reads this `topic`")
+	flags.VarP(onceName(&view.Topic), "topic", "t", "show who writes and who reads this `topic`")
 	flags.BoolVarP(&watch, "watch", "w", false, "refresh every 2 seconds until Ctrl-C")
 	flags.Int64SliceVar(&view.ProducerIDs, "producer-id", nil, "show who has recently written with these producer `ids`")
-	cmd.MarkFlagsMutuallyExclusive("by", "producer-id")
 	completeFlag(cmd, "by", oneOf(string(traffic.ByUser), string(traffic.ByClientID), string(traffic.ByHost)))
 	completeFlag(cmd, "topic", f.complete((*cli.Session).TopicNames))
 	return cmd
