@@ -33,6 +33,7 @@ func (a Advice) Explain(err error) string {
 	_, wrongName := errors.AsType[x509.HostnameError](err)
 	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
 	_, unknownAuthority := errors.AsType[x509.UnknownAuthorityError](err)
+	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
@@ -48,6 +49,8 @@ func (a Advice) Explain(err error) string {
 		return code.Message + "; " + mismatch
 	case wrongName:
 		return err.Error() + "; connect by a name that the broker's certificate has"
+	case invalid.Reason == x509.Expired:
+		return err.Error() + "; renew that certificate, or correct this machine's clock"
 	case unverified, unknownAuthority:
 		return err.Error() + "; check ssl.truststore.location in " + a.File
 	case operation != nil && operation.Op == "remote error":
