@@ -10,7 +10,7 @@ func TestClientsRefusesBadFlagsBeforeItConnects(t *testing.T) {
 	t.Parallel()
 	for flags, want := range map[string]string{
 		"--by ip": "--by takes user, client-id or host", "--by=": "--by is empty", "--topic=": "--topic is empty",
-		"--producer-id -1": "must not be negative", "--producer-id 1 --by user": "none of the others",
+		"--producer-id -1": "must not be negative", "--producer-id 1 --by user": "leave one out", "-t a -t b": "given once",
 	} {
 		cmd := rootCommand()
 		// The timeout would end the command before it dials, if it took the flags.
