@@ -153,14 +153,14 @@ func (c *Connection) roll(window int64) {
 	// Connections renew their traces in different windows.
 	phase := int64(c.id % traceWindows)
 	renew := (window+phase)/traceWindows != (last+phase)/traceWindows
-	for t := range c.topics.Load().all {
+	c.topics.Load().each(func(t *topic) {
 		for i := range t.counters {
 			t.counters[i].roll(window - last)
 		}
 		if renew {
 			t.trace.clear()
 		}
-	}
+	})
 	if renew {
 		c.uncountedTrace.clear()
 	}
@@ -230,11 +230,11 @@ func (c *Connection) client(topicName string, viewer traffic.Viewer, now time.Ti
 	u.window, u.incomplete = c.window.Load(), c.incomplete.Load()
 	var ofTopic topicAmounts
 	if topicName != "" {
-		for t := range c.topics.Load().all {
+		c.topics.Load().each(func(t *topic) {
 			if t.name == topicName { // a topic that was created again has several
 				ofTopic = ofTopic.plus(topicAmounts{t.counters[written].read(), t.counters[read].read()})
 			}
-		}
+		})
 		// A topic is counted from its first use, or never.
 		u.incomplete = u.incomplete && ofTopic == topicAmounts{}
 	}

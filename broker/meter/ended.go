@@ -56,9 +56,9 @@ func (r *Registry) retire(u *usage, topics *topicTable, unreported userCounts) {
 		before = e.bytes
 	}
 	e.merge(u)
-	for t := range topics.all {
+	topics.each(func(t *topic) {
 		e.mergeTopic(t.name, u.window, topicAmounts{t.counters[written].take(), t.counters[read].take()})
-	}
+	})
 	if e.bytes > before {
 		r.endedBytes.take(e.bytes - before)
 	}

@@ -49,13 +49,14 @@ func (t *topicTable) find(id *meta.UUID) *topic {
 	return nil
 }
 
-func (t *topicTable) all(yield func(*topic) bool) {
+// each is no iterator, because checklocks cannot follow one while a lock is held.
+func (t *topicTable) each(visit func(*topic)) {
 	if t == nil {
 		return
 	}
 	for i := range t.slots {
-		if found := t.slots[i].Load(); found != nil && !yield(found) {
-			return
+		if found := t.slots[i].Load(); found != nil {
+			visit(found)
 		}
 	}
 }
@@ -104,9 +105,9 @@ func (c *Connection) addTopic(id *meta.UUID, name string) *topic {
 	c.topicCount++
 	if table == nil || 2*c.topicCount > len(table.slots) {
 		larger := &topicTable{slots: make([]atomic.Pointer[topic], max(2*freeTopics, 4*(c.topicCount-1)))}
-		for t := range table.all {
+		table.each(func(t *topic) {
 			larger.slot(&t.id).Store(t)
-		}
+		})
 		table = larger
 		c.topics.Store(table)
 	}
