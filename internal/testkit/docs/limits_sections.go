@@ -7,9 +7,10 @@ var limitSections = []struct{ title, names string }{
 		ProduceTimeoutFloor FetchPartitions NetworkFetchBytes
 		MarkersPerRequest AnswerBytes AnswerUnreadMs`},
 	{"Connections", `NetInFlightPerConnection OutboundBytes NetOutboundStallMs NetHalfClosedMs
-		QuotaThrottleMaxMs`},
+		QuotaThrottleMaxMs ClientTextBytes ClientPrincipalBytes ClientTopics EndedClientsKept`},
 	{"TLS and logins", `NetHandshakes NetHandshakeTimeout TLSFileBytes TLSKeyIterations LoginTimeout
-		PasswordMessageBytes BearerMessageBytes PendingPasswords PendingTokens JWKSBytes JWKSTimeout JWKSWait`},
+		PasswordMessageBytes BearerMessageBytes PendingPasswords PendingTokens JWKSBytes JWKSTimeout JWKSWait
+		CertificatesPerStore`},
 	{"Records and compression", `DecompressedBatchBytes DecompressLargeBytes SnappyBlockRatio DecompressMemoryRatio
 		RecordErrors`},
 	{"Topics and partitions", `MaxPartitionsPerBroker PartitionsPerRequest AutoCreateTopicsPerRequest AutoCreateWaitMs
@@ -35,10 +36,11 @@ var limitSections = []struct{ title, names string }{
 	{"Schema validation", `RecordCheckDepth RecordCheckSteps RecordCheckStepsPerByte RecordEmptyValues
 		RecordCheckJSONValues RecordCheckPatternMs RecordCheckBatchSteps RecordCheckWait`},
 	{"Console", `ConsoleHistory ConsoleBatchBytes ConsoleValueBytes ConsoleKeyBytes ConsoleHeaders
-		ConsoleSchemaBytes ConsoleDifferenceLines ConsoleComparedLines LagUncommittedPartitions`},
+		ConsoleSchemaBytes ConsoleDifferenceLines ConsoleComparedLines ConsoleClients LagUncommittedPartitions`},
 	{"Commands", `ClientConnectTimeout ClientSecretBytes ClientDecodeBytes ClientMergeBytes SearchExpressionBytes
 		SearchFilterCost RegistryTimeout RegistryCacheBytes ClientRegistryResponseBytes ClientSchemaFileBytes
-		DecodedNesting ValidateTimeout BackupCutTime ImportFileBytes`},
+		DecodedNesting ValidateTimeout BackupCutTime ImportFileBytes ClientMarkdownBytes ClientPlanAttempts
+		SchemaSearchEntries`},
 	{"Process", `HeapPercent OpenFiles OpenFilesShare FileMaps MetricsTopics DrainTimeout
 		StopTimeout ForcedExitTimeout`},
 }
