@@ -186,20 +186,10 @@ func withKept(given, stored map[string]any, match func(key string) bool) map[str
 
 // claimOf returns the name in Kafka for which only one resource of a kind can be in force.
 func claimOf(object meta.Object) string {
-	switch o := object.(type) {
-	case *meta.KafkaTopic:
-		return o.ClaimedName()
-	case *meta.KafkaSchema:
-		return state.Canonical(o.KafkaName())
-	case *meta.KafkaBrokerConfig:
-		if o.Spec.BrokerID == nil {
-			return ""
-		}
-		return fmt.Sprint(*o.Spec.BrokerID)
-	case interface{ KafkaName() string }:
-		return o.KafkaName()
+	if schema, ok := object.(*meta.KafkaSchema); ok {
+		return state.Canonical(schema.KafkaName())
 	}
-	return object.Meta().Name
+	return resourceapi.KafkaName(object)
 }
 
 // sameContent compares parts of manifests as a store keeps them. A null and an empty mapping

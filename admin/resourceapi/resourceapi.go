@@ -4,6 +4,7 @@ package resourceapi
 
 import (
 	"encoding/json"
+	"fmt"
 
 	"kaas/codec/extension"
 	"kaas/meta"
@@ -12,6 +13,23 @@ import (
 // SetAnnotation names the set whose apply created a resource. Only such a resource can be pruned,
 // and only by that set.
 const SetAnnotation = "kaas.io/created-by-set"
+
+// KafkaName returns the name by which clients know what a resource describes. That of a
+// KafkaBrokerConfig is the broker's id, or empty for all brokers.
+func KafkaName(object meta.Object) string {
+	switch o := object.(type) {
+	case *meta.KafkaTopic:
+		return o.ClaimedName()
+	case *meta.KafkaBrokerConfig:
+		if o.Spec.BrokerID == nil {
+			return ""
+		}
+		return fmt.Sprint(*o.Spec.BrokerID)
+	case interface{ KafkaName() string }:
+		return o.KafkaName()
+	}
+	return object.Meta().Name
+}
 
 // List is the question of extension.ListResources.
 type List struct {

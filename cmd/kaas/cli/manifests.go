@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"kaas/admin/resourceapi"
 	"kaas/codec/extension"
 	"kaas/internal/limits"
 	"kaas/kube/filestore"
@@ -30,27 +31,10 @@ func (s *Session) storedResources(ctx context.Context, kind meta.Kind) ([]meta.O
 	return objects, err
 }
 
-// kafkaNameOf returns the name by which clients know what a resource describes. That of a
-// KafkaBrokerConfig is the broker's id, or empty for all brokers.
-func kafkaNameOf(object meta.Object) string {
-	switch o := object.(type) {
-	case *meta.KafkaTopic:
-		return o.ClaimedName()
-	case *meta.KafkaBrokerConfig:
-		if o.Spec.BrokerID == nil {
-			return ""
-		}
-		return fmt.Sprint(*o.Spec.BrokerID)
-	case interface{ KafkaName() string }:
-		return o.KafkaName()
-	}
-	return object.Meta().Name
-}
-
 func kafkaNamesOf(objects []meta.Object) map[string]bool {
 	names := make(map[string]bool, len(objects))
 	for _, object := range objects {
-		names[kafkaNameOf(object)] = true
+		names[resourceapi.KafkaName(object)] = true
 	}
 	return names
 }
@@ -73,7 +57,7 @@ func selectionOf(names []string) selection {
 func (s selection) has(name string) bool { return s == nil || s[name] }
 
 func (s selection) of(objects []meta.Object) []meta.Object {
-	return slices.DeleteFunc(objects, func(object meta.Object) bool { return !s.has(kafkaNameOf(object)) })
+	return slices.DeleteFunc(objects, func(object meta.Object) bool { return !s.has(resourceapi.KafkaName(object)) })
 }
 
 // describesCopy reports whether an annotation is about one cluster's copy of a resource, such as its
@@ -108,7 +92,7 @@ func manifestOf(resource meta.Object) meta.Object {
 // printManifests begins each document with a separator, so that outputs can be joined in one file.
 func (s *Session) printManifests(objects []meta.Object) error {
 	slices.SortFunc(objects, func(a, b meta.Object) int {
-		return cmp.Or(cmp.Compare(a.ResourceKind(), b.ResourceKind()), cmp.Compare(kafkaNameOf(a), kafkaNameOf(b)),
+		return cmp.Or(cmp.Compare(a.ResourceKind(), b.ResourceKind()), cmp.Compare(resourceapi.KafkaName(a), resourceapi.KafkaName(b)),
 			cmp.Compare(a.Meta().Name, b.Meta().Name))
 	})
 	var out strings.Builder
@@ -117,9 +101,9 @@ func (s *Session) printManifests(objects []meta.Object) error {
 		item := string(object.ResourceKind()) + " " + object.Meta().Name
 		if other, taken := owners[item]; taken {
 			return fmt.Errorf("%s would stand for both %q and %q; give one of them a resource with another name",
-				item, other, kafkaNameOf(object))
+				item, other, resourceapi.KafkaName(object))
 		}
-		owners[item] = kafkaNameOf(object)
+		owners[item] = resourceapi.KafkaName(object)
 		if ready := meta.ReadyCondition(object); ready != nil && ready.Status == "False" {
 			s.notice("%s is printed as it is written, but it is not Ready: %s", item, cmp.Or(ready.Message, ready.Reason))
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"golang.org/x/sync/errgroup"
 
+	"kaas/admin/resourceapi"
 	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/registry/serde"
@@ -43,7 +44,7 @@ func (s *SchemaSession) ExportSchemas(ctx context.Context, names []string, versi
 	var objects []meta.Object
 	taken, resourceOf := map[string]bool{}, map[string]meta.Object{}
 	for _, resource := range stored {
-		subject := state.Canonical(kafkaNameOf(resource))
+		subject := state.Canonical(resourceapi.KafkaName(resource))
 		taken[resource.Meta().Name], resourceOf[subject] = true, resource
 		if _, selected := subjects[subject]; version == 0 && (all || selected) {
 			objects = append(objects, resource)
@@ -123,7 +124,7 @@ func (s *SchemaSession) storedSchemas(ctx context.Context, subjects map[string]e
 	}
 	return slices.DeleteFunc(stored, func(object meta.Object) bool {
 		resource, ok := object.(*meta.KafkaSchema)
-		subject, found := subjects[state.Canonical(kafkaNameOf(object))]
+		subject, found := subjects[state.Canonical(resourceapi.KafkaName(object))]
 		return !ok || !found || subject.ID != int(resource.Status.ID)
 	}), nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"kaas/admin/resourceapi"
 	"kaas/cmd/kaas/foreignconfig"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -39,7 +40,7 @@ func (s *Session) ExportTopics(ctx context.Context, names []string) error {
 	}
 	selected, stored := selectionOf(names), kafkaNamesOf(objects)
 	objects = slices.DeleteFunc(selected.of(objects), func(object meta.Object) bool {
-		return needsNoManifest(kafkaNameOf(object))
+		return needsNoManifest(resourceapi.KafkaName(object))
 	})
 	maps.DeleteFunc(details, func(name string, detail kadm.TopicDetail) bool {
 		return !selected.has(name) || stored[name] || detail.IsInternal || needsNoManifest(name)
