@@ -7,6 +7,7 @@ import (
 
 	"kaas/broker/served"
 	"kaas/broker/traffic"
+	"kaas/internal/clock"
 	"kaas/internal/limits"
 )
 
@@ -21,6 +22,15 @@ func (b *Broker) Clients(_ context.Context, query traffic.Query) (traffic.Result
 // ClientsPage returns one page of the clients that a viewer may see.
 func (b *Broker) ClientsPage(query traffic.Query, viewer traffic.Viewer) traffic.Result {
 	return b.meters.List(query, viewer, limits.ClientsPerPage, time.Now())
+}
+
+// countRequest converts the time once a second, because that costs more than the counting. The
+// meter's windows begin on whole seconds.
+func (c *connection) countRequest(frameBytes int) {
+	if second := c.receivedAt.Unix(); second != c.meterSecond {
+		c.meterMs, c.meterSecond = clock.MonotonicMillis(c.receivedAt), second
+	}
+	c.meter.Request(c.meterMs, frameLengthBytes+frameBytes)
 }
 
 // CountRead implements sharefetch.Conn.

@@ -19,7 +19,6 @@ import (
 	"kaas/broker/sharefetch"
 	"kaas/codec"
 	"kaas/internal/bufpool"
-	"kaas/internal/clock"
 	"kaas/internal/contain"
 	"kaas/internal/limits"
 	"kaas/internal/perloop"
@@ -41,7 +40,8 @@ type connection struct {
 	sasl *sasl.Session
 	// receivedAt is when the frames came that OnFrame is called with now; zero: not asked yet.
 	receivedAt time.Time
-	receivedMs int64 // the same as clock.MonotonicMillis
+	// meterMs is clock.MonotonicMillis of the first frame in the Unix second meterSecond.
+	meterMs, meterSecond int64
 	// wakes may be deferred from OnFrame to OnFramesEnd.
 	wakes        deferredWakes
 	inFrame      bool
@@ -150,10 +150,9 @@ func (b *Broker) OnFrame(c *netio.Conn, frame *bufpool.Buf) error {
 	state := c.Context.(*connection)
 	if state.receivedAt.IsZero() {
 		state.receivedAt = time.Now() // once for all that came at once
-		state.receivedMs = clock.MonotonicMillis(state.receivedAt)
 	}
 	receivedAt := state.receivedAt
-	state.meter.Request(state.receivedMs, frameLengthBytes+len(frame.B))
+	state.countRequest(len(frame.B))
 	state.inFrame = true
 	defer func() {
 		state.inFrame = false

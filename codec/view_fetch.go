@@ -59,10 +59,10 @@ type FetchPartition struct {
 }
 
 // ParseFetch checks the whole body and answers a view of it.
-func ParseFetch(version int16, body []byte) (FetchView, error) {
+func ParseFetch(version int16, body []byte) (v FetchView, err error) {
 	flexible := version >= firstFlexibleFetch
 	r := viewReader{body: body}
-	v := FetchView{Version: version, ReplicaID: -1, ReplicaEpoch: -1, SessionEpoch: -1}
+	v.Version, v.ReplicaID, v.ReplicaEpoch, v.SessionEpoch = version, -1, -1, -1
 	if version <= lastReplicaIDFetch {
 		v.ReplicaID = r.int32()
 	}
@@ -111,6 +111,9 @@ func ParseFetch(version int16, body []byte) (FetchView, error) {
 
 func (v *FetchView) parseForgotten(r *viewReader, flexible bool) {
 	v.forgottenTopics = r.count(flexible)
+	if v.forgottenTopics == 0 {
+		return
+	}
 	v.forgotten = r.body[r.offset:]
 	it := v.forgottenIterator(*r)
 	for it.Next() {

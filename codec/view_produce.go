@@ -44,10 +44,10 @@ type ProducePartition struct {
 }
 
 // ParseProduce checks the whole body and answers a view of it.
-func ParseProduce(version int16, body []byte) (ProduceView, error) {
+func ParseProduce(version int16, body []byte) (v ProduceView, err error) {
 	flexible := version >= firstFlexibleProduce
 	r := viewReader{body: body}
-	v := ProduceView{Version: version}
+	v.Version = version
 	if version >= 3 {
 		v.TransactionalID = r.nullableText(flexible)
 	}

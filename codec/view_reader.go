@@ -75,6 +75,16 @@ func (r *viewReader) uuid() (id [16]byte) {
 
 // uvarint reads an unsigned varint of at most 5 bytes and 32 bits (KIP-482).
 func (r *viewReader) uvarint() uint32 {
+	// Nearly all are counts and lengths below 128.
+	if at := uint(r.offset); at < uint(len(r.body)) && r.body[at] < 0x80 && !r.bad {
+		value := r.body[at]
+		r.offset++
+		return uint32(value)
+	}
+	return r.longUvarint()
+}
+
+func (r *viewReader) longUvarint() uint32 {
 	var value uint64
 	for shift := uint(0); shift < 35; shift += 7 {
 		b := r.take(1)

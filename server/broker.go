@@ -81,7 +81,7 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 		return err
 	}
 	s.broker, err = broker.New(broker.Options{
-		Config: s.config, Logger: s.logger, Metrics: timedProduce{metrics, &s.console.produceLatency}, Cluster: s.brokerCluster(),
+		Config: s.config, Logger: s.logger, Metrics: &timedProduce{metrics, &s.console.produceLatency}, Cluster: s.brokerCluster(),
 		Store: s.store, Images: s.images, Pool: s.admin.Pool(), DataPool: dataPool, Memory: &s.memory,
 		Resources: s.resources, TopicCreator: s.admin.TopicCreator(), Trash: s.trash, VetRemoval: s.vetRemoval,
 		MirroredChanged: s.mirror.Wake,

@@ -32,7 +32,7 @@ type timedProduce struct {
 	latency *console.Latency
 }
 
-func (m timedProduce) RequestEnded(loop int, api *codec.API, requestBytes int, took time.Duration) {
+func (m *timedProduce) RequestEnded(loop int, api *codec.API, requestBytes int, took time.Duration) {
 	m.requestMetrics.RequestEnded(loop, api, requestBytes, took)
 	const produceKey = 0
 	if api.Key == produceKey {
