@@ -146,10 +146,17 @@ func ReadPEM(data []byte, path string) []*x509.Certificate {
 // follow changes of these files, so they are read once here too.
 var environment = sync.OnceValue(func() map[string]*Authorities {
 	stores := map[string]*Authorities{}
+	// Both often name the system's bundle, which takes a megabyte to parse.
+	byPath := map[string]*Authorities{}
 	for _, variable := range []string{"SSL_CERT_FILE", "AWS_CA_BUNDLE"} {
-		if path := os.Getenv(variable); path != "" {
-			stores[variable] = NewAuthorities(ReadPEM(nil, path))
+		path := os.Getenv(variable)
+		if path == "" {
+			continue
 		}
+		if byPath[path] == nil {
+			byPath[path] = NewAuthorities(ReadPEM(nil, path))
+		}
+		stores[variable] = byPath[path]
 	}
 	return stores
 })
