@@ -145,7 +145,7 @@ func diffCommand() *cobra.Command {
 			})
 		}
 		err = cli.OneLine(errors.Join(err, f.format.write(cmd.OutOrStdout(), plan)))
-		if err == nil && len(plan.Changes) > 0 {
+		if err == nil && len(plan.Changes)+len(plan.Losses) > 0 {
 			return errDifferences
 		}
 		return err

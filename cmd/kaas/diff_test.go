@@ -33,3 +33,32 @@ func TestExitStatusOfDiff(t *testing.T) {
 		}
 	}
 }
+
+func TestDiffJudgesTheDefaultsOfServerProperties(t *testing.T) {
+	t.Parallel()
+	dirWith := func(properties string) string {
+		dir := t.TempDir()
+		manifest := "apiVersion: kaas.io/v1alpha1\nkind: KafkaTopic\nmetadata: {name: a}\n"
+		testutil.Must(t, os.WriteFile(filepath.Join(dir, "a.yaml"), []byte(manifest), 0o600))
+		if properties != "" {
+			testutil.Must(t, os.WriteFile(filepath.Join(dir, "server.properties"), []byte(properties), 0o600))
+		}
+		return dir
+	}
+	day, hour, none := dirWith("log.retention.hours=24"), dirWith("log.retention.minutes=60"), dirWith("")
+	for _, c := range []struct {
+		args []string
+		want int
+	}{
+		{[]string{hour, "--against", day}, exitDiffFailed},
+		{[]string{hour, "--against", day, "--allow-data-loss"}, exitDifferences},
+		{[]string{day, "--against", hour}, 0},
+		{[]string{hour, "--against", dirWith("log.retention.ms=3600000")}, 0},
+		{[]string{hour, "--against", none}, 0},
+		{[]string{none, "--against", dirWith("log.retention.ms=-1")}, 0},
+	} {
+		if got := run(append([]string{"diff"}, c.args...)); got != c.want {
+			t.Errorf("kaas diff %q exits with %d, want %d", c.args, got, c.want)
+		}
+	}
+}

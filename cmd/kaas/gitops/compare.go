@@ -28,11 +28,10 @@ func DiffOffline(ctx context.Context, set, old *validate.Set, options Options) (
 		p.prune(orphans)
 	}
 	p.sortChanges()
-	defaults := loss.DefaultsOf(cmp.Or(old.Config, set.Config))
-	p.findLosses(defaults)
-	if set.Config != nil && !maps.Equal(defaults, loss.DefaultsOf(set.Config)) {
-		p.note("server.properties changes a default of retention or compaction, which this plan does not judge")
-	}
+	// A directory without a server.properties says nothing about the brokers' defaults.
+	oldDefaults := loss.DefaultsOf(cmp.Or(old.Config, set.Config))
+	defaults := loss.DefaultsOf(cmp.Or(set.Config, old.Config))
+	p.Losses = append(p.Losses, loss.FindWithDefaults(p.before, p.after(p.Changes), oldDefaults, defaults)...)
 	for _, c := range slices.Concat(p.Changes, p.kept) {
 		if c.renamed && c.Kind == meta.KindTopic {
 			p.note("%v has another metadata.name; kaas apply keeps the topic, but kubectl and Argo CD would replace it", c.Name)

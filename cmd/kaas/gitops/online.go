@@ -346,7 +346,7 @@ func (r *Run) weigh(ctx context.Context, p *Plan) (err error) {
 		if defaults, err = r.Broker.Defaults(ctx); err != nil {
 			return fmt.Errorf("cannot tell whether a change destroys data: %w", err)
 		}
-		p.findLosses(defaults)
+		p.Losses = append(p.Losses, loss.Find(p.before, p.after(p.Changes), defaults)...)
 	}
 	p.order(defaults)
 	if len(p.Losses) == 0 {

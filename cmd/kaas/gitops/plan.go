@@ -146,7 +146,3 @@ func (p *Plan) after(changes []*Change) []meta.Object {
 	}
 	return objects
 }
-
-func (p *Plan) findLosses(defaults map[string]string) {
-	p.Losses = append(p.Losses, loss.Find(p.before, p.after(p.Changes), defaults)...)
-}

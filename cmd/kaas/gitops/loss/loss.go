@@ -22,7 +22,8 @@ import (
 
 // Loss is one way in which a change destroys data of one topic.
 type Loss struct {
-	// Kind and Name (metadata.name) are those of the resource that causes the loss.
+	// Kind and Name (metadata.name) are those of the resource that causes the loss, or
+	// "file" and "server.properties".
 	Kind meta.Kind `json:"kind"`
 	Name string    `json:"name"`
 	// Topic is empty if a default changes for topics that the states do not show.
@@ -41,10 +42,15 @@ type Loss struct {
 // spec, and otherwise by its spec. defaults come from Defaults or DefaultsOf, or are nil for those
 // of kaas.
 func Find(before, after []meta.Object, defaults map[string]string) []Loss {
-	static := parseDefaults(defaults)
+	return FindWithDefaults(before, after, defaults, defaults)
+}
+
+// FindWithDefaults is Find for brokers whose static defaults change too.
+func FindWithDefaults(before, after []meta.Object, oldDefaults, defaults map[string]string) []Loss {
 	was := readState(before, nil)
 	now := readState(after, was)
-	brokers := compareBrokers(was, now, static)
+	was.static, now.static = parseDefaults(oldDefaults), parseDefaults(defaults)
+	brokers := compareBrokers(was, now)
 
 	var losses []Loss
 	for name, old := range was.topics {
@@ -58,7 +64,7 @@ func Find(before, after []meta.Object, defaults map[string]string) []Loss {
 			losses = append(losses, lossesOfTopic(name, old, next, brokers)...)
 		}
 	}
-	if !static.showsAllTopics(was) {
+	if !was.static.showsAllTopics(was) {
 		losses = append(losses, lossesOfUnseenTopics(brokers)...)
 	}
 	slices.SortFunc(losses, compareLosses)

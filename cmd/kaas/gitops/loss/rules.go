@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -234,6 +235,9 @@ func (c *change) cause(keys []string) (meta.Kind, string) {
 				return meta.KindBrokerConfig, pair[1].resource.Metadata.Name
 			}
 			return meta.KindBrokerConfig, pair[0].resource.Metadata.Name
+		}
+		if slices.Contains(inheritedKeys, key) && changes(c.was.broker.static, c.now.broker.static, dynamicKey(key)) {
+			return "file", "server.properties"
 		}
 	}
 	return meta.KindTopic, c.now.topic.resource.Metadata.Name

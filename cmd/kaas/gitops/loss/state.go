@@ -46,6 +46,7 @@ type state struct {
 	topics map[string]*topic // by Kafka name
 	layers map[int64]layer   // by broker id
 	specs  map[resourceName]any
+	static staticDefaults
 }
 
 type resourceName struct {
@@ -186,6 +187,7 @@ func valid(values map[string]string, lookUp func(name string) *config.Key) bool 
 // brokerView is the configuration of one broker in one state.
 type brokerView struct {
 	own, all layer
+	static   settings
 	config   *config.Broker
 	// unknown has the topic keys whose default the caller could not read, and no layer sets.
 	unknown map[string]bool
@@ -199,21 +201,22 @@ type brokerChange struct {
 
 // compareBrokers returns each broker that has a KafkaBrokerConfig of its own in either state, and
 // one that stands for the rest. Any of them can come to lead any partition.
-func compareBrokers(was, now *state, static staticDefaults) (changes []brokerChange) {
+func compareBrokers(was, now *state) (changes []brokerChange) {
 	ids := map[int64]bool{}
 	for _, s := range []*state{was, now} {
 		for id := range s.layers {
 			ids[id] = true
 		}
 	}
-	ids[allBrokers] = len(static.brokers) == 0 ||
-		slices.ContainsFunc(static.brokers, func(id int64) bool { return !ids[id] })
+	ids[allBrokers] = len(was.static.brokers) == 0 ||
+		slices.ContainsFunc(was.static.brokers, func(id int64) bool { return !ids[id] })
 	for id, exists := range ids {
 		if exists {
-			change := brokerChange{was: was.view(id, static), now: now.view(id, static)}
+			change := brokerChange{was: was.view(id), now: now.view(id)}
 			ignoreLastingPause(&change.was.own, &change.now.own)
 			ignoreLastingPause(&change.was.all, &change.now.all)
-			change.differs = !change.was.own.equal(change.now.own) || !change.was.all.equal(change.now.all)
+			change.differs = !change.was.own.equal(change.now.own) || !change.was.all.equal(change.now.all) ||
+				!maps.Equal(change.was.static.overrides, change.now.static.overrides)
 			changes = append(changes, change)
 		}
 	}
@@ -227,8 +230,9 @@ func ignoreLastingPause(was, now *layer) {
 	}
 }
 
-func (s *state) view(id int64, static staticDefaults) brokerView {
-	v := brokerView{all: s.layers[allBrokers], config: static.config.Clone(), unknown: map[string]bool{}}
+func (s *state) view(id int64) brokerView {
+	v := brokerView{all: s.layers[allBrokers], config: s.static.config.Clone(), unknown: map[string]bool{}}
+	v.static.overrides = DefaultsOf(s.static.config)
 	if id != allBrokers {
 		v.own = s.layers[id]
 	}
@@ -239,7 +243,7 @@ func (s *state) view(id int64, static staticDefaults) brokerView {
 		if own || all {
 			v.unknown[key] = err != nil
 		} else {
-			v.unknown[key] = static.unknown[key]
+			v.unknown[key] = s.static.unknown[key]
 		}
 	}
 	return v
