@@ -9,7 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -309,11 +309,14 @@ func (b *loadedBroker) checkWrites() {
 	b.checkAnswers()
 }
 
+// faultInLog needs the colon, because a random topic id can contain BUG.
+var faultInLog = regexp.MustCompile(`BUG:|\bpanic|log is skipped|log failed`)
+
 // checkLog fails for a recovered panic and for a record that a coordinator could not read back.
 func (b *loadedBroker) checkLog() {
 	b.t.Helper()
 	for line := range strings.Lines(b.process.text()) {
-		if slices.ContainsFunc([]string{"BUG", "panic", "log is skipped", "log failed"}, func(word string) bool { return strings.Contains(line, word) }) {
+		if faultInLog.MatchString(line) {
 			b.t.Fatalf("in the log: %.2000s", line)
 		}
 	}
