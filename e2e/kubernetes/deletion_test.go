@@ -170,7 +170,7 @@ func TestEverythingDeleted(t *testing.T) {
 		d.run("delete", "-f", "../../deploy/crds")
 		d.awaitTrashed("orders", orders.id)
 		d.awaitTrashed("payments", payments.id)
-		if o := d.adminWrites("orders")["CreateTopics"]; o.err == nil || errors.Is(o.err, kerr.UnknownServerError) {
+		if o := d.adminWrites("orders", outageTimeout)["CreateTopics"]; o.err == nil || errors.Is(o.err, kerr.UnknownServerError) {
 			t.Errorf("CreateTopics without the definitions: %v (%q)", o.err, o.message)
 		}
 

@@ -153,8 +153,8 @@ func (d *deployment) checkFailedDeletionIsForgotten(l *load) {
 }
 
 const (
-	// writeTimeout is the timeout in the requests of adminWrites.
-	writeTimeout = 2 * time.Second
+	// outageTimeout is the timeout of requests that are expected to run into it.
+	outageTimeout = 2 * time.Second
 	// defaultTimeout is request.timeout.ms of Kafka's clients, for requests without a timeout field.
 	defaultTimeout = 30 * time.Second
 )
@@ -168,9 +168,9 @@ type outcome struct {
 
 // adminWrites sends each kind of request that writes a resource once, without retries, and returns
 // the outcomes by API name. They aim at an existing topic, the new topic "refused" and user alice.
-func (d *deployment) adminWrites(topic string) map[string]outcome {
+func (d *deployment) adminWrites(topic string, timeout time.Duration) map[string]outcome {
 	d.t.Helper()
-	timeoutMs := int32(writeTimeout.Milliseconds())
+	timeoutMs := int32(timeout.Milliseconds())
 	requests := []kmsg.Request{
 		&kmsg.CreateTopicsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "refused", NumPartitions: 1, ReplicationFactor: 1}}},
 		&kmsg.DeleteTopicsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}}},
@@ -192,7 +192,7 @@ func (d *deployment) adminWrites(topic string) map[string]outcome {
 			response, err := client.SeedBrokers()[0].Request(ctx, request)
 			results[i] = outcome{err: err, took: time.Since(began), timeout: defaultTimeout}
 			if _, has := request.(kmsg.TimeoutRequest); has {
-				results[i].timeout = writeTimeout
+				results[i].timeout = timeout
 			}
 			if err == nil {
 				code, message := firstResult(response)
@@ -230,7 +230,7 @@ func firstResult(response kmsg.Response) (code int16, message *string) {
 func (d *deployment) checkWritesFailInTime(topic string) {
 	d.t.Helper()
 	const slack = 3 * time.Second // for a busy machine
-	for name, o := range d.adminWrites(topic) {
+	for name, o := range d.adminWrites(topic, outageTimeout) {
 		if !kerr.IsRetriable(o.err) || o.took > o.timeout+slack {
 			d.t.Errorf("%s: %v (%q) after %v, want a retriable error within %v", name, o.err, o.message, o.took, o.timeout)
 		}
@@ -240,7 +240,7 @@ func (d *deployment) checkWritesFailInTime(topic string) {
 // checkWritesAreRefused checks the error code and a part of the message of all admin requests.
 func (d *deployment) checkWritesAreRefused(topic string, want *kerr.Error, message string) {
 	d.t.Helper()
-	for name, o := range d.adminWrites(topic) {
+	for name, o := range d.adminWrites(topic, defaultTimeout) {
 		if !errors.Is(o.err, want) || !strings.Contains(o.message, message) {
 			d.t.Errorf("%s: %v (%q), want %s with %q", name, o.err, o.message, want.Message, message)
 		}
