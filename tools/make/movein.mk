@@ -4,4 +4,4 @@
 
 ## Cluster mode tests: released brokers move into cluster mode, and released clusters upgrade
 move-in: build
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(TEST) -tags compat,kubernetes -count=1 -v -run 'TestMoveIn|TestUpgrade' ./internal/testkit/compat
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(TEST) -tags compat,kubernetes -count=1 -v -timeout 1h -run 'TestMoveIn|TestUpgrade' ./internal/testkit/compat
