@@ -52,11 +52,16 @@ func (s *Server) handleFetch(request *codec.Request) {
 	if o == nil {
 		return
 	}
-	change := o.readPartitions(&m)
-	partitions := max(s.sessions.Size(o.key), len(change.Add))
+	named, acknowledges := surveyPartitions(&m)
+	partitions := max(s.sessions.Size(o.key), named)
 	copyBytes, reserved := o.conn.CopyMemory().Reserve(request, int64(partitions)*itemBytes)
 	if !reserved {
 		return // it waits for memory and is handled again
+	}
+	change := sessionChange(&m, named)
+	change.Interrupt = o.interrupt
+	if acknowledges {
+		o.readAcks(&m, named)
 	}
 	o.readLimits(&m, copyBytes)
 	o.deadline.Owner = o
@@ -80,10 +85,19 @@ func (s *Server) handleFetch(request *codec.Request) {
 	o.acknowledge(func() { o.offLoopIfWide(o.beginFetch) })
 }
 
-// readPartitions fills o.acks, and returns the change to the session.
-func (o *operation) readPartitions(m *kmsg.ShareFetchRequest) share.SessionRequest {
-	change := share.SessionRequest{Interrupt: o.interrupt}
-	acknowledges := false
+// surveyPartitions allocates nothing, so that the memory of a wide request can be reserved first.
+func surveyPartitions(m *kmsg.ShareFetchRequest) (named int, acknowledges bool) {
+	for _, topic := range m.Topics {
+		named += len(topic.Partitions)
+		for i := range topic.Partitions {
+			acknowledges = acknowledges || len(topic.Partitions[i].AcknowledgementBatches) > 0
+		}
+	}
+	return named, acknowledges
+}
+
+func (o *operation) readAcks(m *kmsg.ShareFetchRequest, named int) {
+	o.acks = make([]item, 0, named)
 	for _, topic := range m.Topics {
 		for _, partition := range topic.Partitions {
 			var p item
@@ -91,14 +105,18 @@ func (o *operation) readPartitions(m *kmsg.ShareFetchRequest) share.SessionReque
 			for _, a := range partition.AcknowledgementBatches {
 				ack := share.Ack{First: a.FirstOffset, Last: a.LastOffset, Types: a.AcknowledgeTypes}
 				p.acks = append(p.acks, ack)
-				acknowledges = true
 			}
 			o.acks = append(o.acks, p)
-			change.Add = append(change.Add, p.TopicPartition)
 		}
 	}
-	if !acknowledges {
-		o.acks = nil
+}
+
+func sessionChange(m *kmsg.ShareFetchRequest, named int) share.SessionRequest {
+	change := share.SessionRequest{Add: make([]share.TopicPartition, 0, named)}
+	for _, topic := range m.Topics {
+		for _, partition := range topic.Partitions {
+			change.Add = append(change.Add, share.TopicPartition{TopicID: topic.TopicID, Index: partition.Partition})
+		}
 	}
 	for _, topic := range m.ForgottenTopicsData {
 		for _, index := range topic.Partitions {

@@ -47,6 +47,11 @@ func (s *Server) handleAcknowledge(request *codec.Request) {
 		return
 	}
 	o.renews = m.IsRenewAck
+	named := 0
+	for _, topic := range m.Topics {
+		named += len(topic.Partitions)
+	}
+	o.acks = make([]item, 0, named) // growing it would take five times the memory
 	for _, topic := range m.Topics {
 		for _, partition := range topic.Partitions {
 			var p item
