@@ -21,10 +21,31 @@ import (
 	"kaas/logstore/remotelog"
 )
 
+// awaitJournal appends until a commit has used the journal. That is created in the background, and
+// the commits before it sync the log instead.
+func awaitJournal(t *testing.T, dir string, p *logstore.Partition) {
+	testutil.Eventually(t, func() error {
+		var b batch.Builder
+		b.Append(1000, nil, []byte("value"))
+		built, err := b.Build(nil)
+		testutil.Must(t, err)
+		appendBatch(t, p, built, logstore.OriginClient)
+		c, err := journal.Load(vfs.OS, dir, math.MaxUint64)
+		if c == nil {
+			return errors.Join(errors.New("there is no journal"), err)
+		}
+		if !c.Has("t", 0) {
+			err = errors.New("the journal has no record")
+		}
+		return errors.Join(err, c.Close())
+	})
+}
+
 // crashedDir is the directory of a killed broker. The journal has records of t-0 and of the others.
 func crashedDir(t *testing.T, others ...string) (crashed string) {
 	dir := t.TempDir()
 	s, p := openStore(t, dir, 1<<20)
+	awaitJournal(t, dir, p)
 	fill(t, p)
 	for _, topic := range others {
 		other, err := s.Ensure(topic, [16]byte{9}, 0, logstore.DefaultConfig())
