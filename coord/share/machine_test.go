@@ -252,6 +252,7 @@ func writer(t testing.TB) func() {
 }
 
 func TestWriteAllocatesOnlyItsReply(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	if allocs := testing.AllocsPerRun(100, writer(t)); allocs > 16+4 {
 		t.Errorf("%v allocations for 16 writes", allocs)
 	}
