@@ -149,7 +149,7 @@ func TestCompareWithAnAddress(t *testing.T) {
 		"--rows", "storm;"+testutil.Size("16 partitions, acks=all", "16 KB"), "--results", results, "--data", t.TempDir())
 	mustContain(t, out, "throughput, ratio to rival", "not durable on either side", "durable on both sides: flush.messages=1", "CPU of the load itself", "not known to be warm", "0 scenarios failed")
 	out = run(t, nil, os.Getenv("KAAS_BIN"), "bench", "table", "--results", results, "--all")
-	mustContain(t, out, "no allocations per request", "not measured", "throughput, ratio to rival")
+	mustContain(t, out, "time to take over", "not measured", "throughput, ratio to rival")
 	topics, err := b.Admin(t).ListTopics(t.Context())
 	must(t, err)
 	if len(topics) != 0 {
