@@ -4,17 +4,19 @@
 GO      ?= go
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 PGO     := $(if $(wildcard profiles/default.pgo),$(abspath profiles/default.pgo),off)
-COMPILE := CGO_ENABLED=0 $(GO) build
-BUILD   := $(COMPILE) -trimpath -pgo=$(PGO) -ldflags '-s -w -X main.version=$(VERSION)'
+BUILD   := $(GO) build -pgo='$(PGO)' -ldflags '-s -w -X main.version=$(VERSION)'
 
-# The flags of every go command below make, also of those that tests and linters start:
+# The flags of every go command below make, also of those that tests and linters start. Builds,
+# tests and linters thus share one compilation, and the tests run the code as it is shipped.
 #   -trimpath   lets all checkouts share the build cache.
 #   -gcflags    omits the debugger's tables, which the linker drops from kaas and from tests.
 #   -toolexec   makes the compiler collect garbage less often. GOGC itself would reach the tests.
 # The user's flags come last and win.
 CACHE_FLAGS := -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB'
-USER_FLAGS  := $(subst $(CACHE_FLAGS),,$(shell $(GO) env GOFLAGS 2>/dev/null))
-export GOFLAGS := $(strip $(CACHE_FLAGS) $(USER_FLAGS))
+PGO_FLAG    := '-pgo=$(PGO)'
+USER_FLAGS  := $(subst $(PGO_FLAG),,$(subst $(CACHE_FLAGS),,$(shell $(GO) env GOFLAGS 2>/dev/null)))
+export GOFLAGS := $(strip $(CACHE_FLAGS) $(PGO_FLAG) $(USER_FLAGS))
+export CGO_ENABLED := 0
 
 # Only make lint runs vet. No test may ask a cloud's metadata address for credentials.
 TEST := env AWS_EC2_METADATA_DISABLED=true $(GO) test -vet=off
@@ -41,7 +43,8 @@ run: build
 help:
 	@awk -f tools/make/help.awk $(MAKEFILE_LIST)
 
-# Lets a plain go command use what make has compiled: export GOFLAGS="$(make -s goflags)"
+# Lets a plain go command use what make has compiled:
+#   export GOFLAGS="$(make -s goflags)" CGO_ENABLED=0
 .PHONY: goflags
 ## Build: print the GOFLAGS with which a plain go command uses what make has compiled
 goflags:
@@ -113,7 +116,6 @@ TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,containers,faults,py
 
 # The other systems of make dist, which lack some system calls of Linux on amd64.
 .PHONY: typecheck
-typecheck: export CGO_ENABLED = 0
 typecheck: bin/typecheck
 	GOOS=linux GOARCH=arm64 bin/typecheck ./...
 	GOOS=darwin GOARCH=arm64 bin/typecheck ./cmd/kaas
@@ -231,7 +233,7 @@ bench: build
 	./kaas bench --rows '$(ROWS)' $(BENCHFLAGS)
 
 bin/kaas-without-profile: FORCE
-	$(COMPILE) -trimpath -pgo=off -ldflags '-s -w -X main.version=$(VERSION)' -o $@ ./cmd/kaas
+	$(BUILD) -pgo=off -o $@ ./cmd/kaas
 
 # Side by side with Apache Kafka (Java and Maven), or with the broker at RIVAL=host:port: about 18 minutes, alone.
 # ROWS='storm;latency' compares only these; ./kaas bench compare --list names all.

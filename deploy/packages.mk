@@ -65,7 +65,7 @@ bin/kaas-client-%: FORCE
 	GOOS=$(word 1,$(subst -, ,$*)) GOARCH=$(word 2,$(subst -, ,$*)) $(BUILD) -pgo=off -o $@ ./cmd/kaas
 
 bin/dist: FORCE
-	CGO_ENABLED=0 GOOS= GOARCH= $(GO) -C tools/dist build -o '$(CURDIR)/$@' .
+	GOOS= GOARCH= $(GO) -C tools/dist build -o '$(CURDIR)/$@' .
 
 # Installs from a git clone, the archive, the .deb and the image, and produces and consumes with each.
 # The last two need root, and the .deb needs dpkg, strace and systemd-analyze. The host is not changed.
@@ -73,5 +73,5 @@ bin/dist: FORCE
 # The packages of the other architecture, of macOS and of Windows need KAAS_NIGHTLY=1.
 ## End-to-end tests: install each kind of package, then produce and consume
 packages:
-	CGO_ENABLED=0 $(GO) -C tools/dist test -vet=off ./...
+	$(GO) -C tools/dist test -vet=off ./...
 	$(TEST) -tags packages -count=1 -v -timeout 20m ./e2e/packages

@@ -17,6 +17,6 @@ pods: pod-images
 
 pod-images: bin/dist $(if $(BINARY),,build)
 	rm -rf bin/pod-images bin/pod-logs && mkdir bin/pod-images
-	CGO_ENABLED=0 $(GO) build -o bin/pause ./e2e/pods/pause
+	$(GO) build -o bin/pause ./e2e/pods/pause
 	bin/dist image $(PACKAGER_FLAGS) -name pause:test -out bin/pod-images/pause.tar bin/pause
 	bin/dist image $(PACKAGER_FLAGS) -name kaas:test -out bin/pod-images/kaas.tar '$(or $(BINARY),kaas)'

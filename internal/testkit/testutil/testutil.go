@@ -55,12 +55,11 @@ func Await(t testing.TB, what string, condition func() bool) {
 	})
 }
 
-// SkipIfShort marks a test that is too slow under the race detector. make test runs it without, and make race-long
-// with it.
+// SkipIfShort marks a test that is too slow for make test and make race. make test-long runs it.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("slow under the race detector; make test runs it without")
+		t.Skip("slow; make test-long runs it")
 	}
 }
 
