@@ -37,7 +37,7 @@ type Broker struct {
 	// Cluster is nil for a standalone broker.
 	Cluster *Cluster
 
-	t          *testing.T
+	t          testing.TB
 	configFile string
 	log        process.Tail // of all processes
 
@@ -48,7 +48,7 @@ type Broker struct {
 }
 
 // StartBroker starts a broker and waits until it is ready.
-func StartBroker(t *testing.T, options Options) *Broker {
+func StartBroker(t testing.TB, options Options) *Broker {
 	t.Helper()
 	b := NewBroker(t, options)
 	b.Start()
@@ -56,7 +56,7 @@ func StartBroker(t *testing.T, options Options) *Broker {
 }
 
 // NewBroker returns a broker with free addresses that is not started yet.
-func NewBroker(t *testing.T, options Options) *Broker {
+func NewBroker(t testing.TB, options Options) *Broker {
 	t.Helper()
 	b := &Broker{
 		Options:    options.withDefaults(t),
@@ -82,7 +82,7 @@ func NewBroker(t *testing.T, options Options) *Broker {
 
 // BrokerAt returns a broker that the test configures and starts by other means, such as
 // [Broker.Exec].
-func BrokerAt(t *testing.T, address string) *Broker {
+func BrokerAt(t testing.TB, address string) *Broker {
 	return &Broker{Options: Options{}.withDefaults(t), Address: address, t: t}
 }
 
@@ -263,7 +263,7 @@ func (b *Broker) Log() string { return b.log.String() }
 func (b *Broker) LatestLog() string { return b.latestLog.String() }
 
 // Spawn starts a program other than a broker in a directory, or in the test's if that is empty.
-func Spawn(t *testing.T, name, dir, program string, arguments ...string) *process.Process {
+func Spawn(t testing.TB, name, dir, program string, arguments ...string) *process.Process {
 	t.Helper()
 	p, err := process.Start(dir, program, arguments...)
 	testutil.Must(t, err)

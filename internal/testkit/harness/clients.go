@@ -19,7 +19,7 @@ import (
 
 // Client returns a client of the plaintext listener. It is closed when t ends, which may be a
 // subtest of the test that started the broker.
-func (b *Broker) Client(t *testing.T, options ...kgo.Opt) *kgo.Client {
+func (b *Broker) Client(t testing.TB, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	if b.Dial != nil {
 		options = append([]kgo.Opt{kgo.Dialer(b.Dial)}, options...)
@@ -28,13 +28,13 @@ func (b *Broker) Client(t *testing.T, options ...kgo.Opt) *kgo.Client {
 }
 
 // Admin returns an admin client that is closed when t ends.
-func (b *Broker) Admin(t *testing.T) *kadm.Client {
+func (b *Broker) Admin(t testing.TB) *kadm.Client {
 	t.Helper()
 	return kadm.NewClient(b.Client(t))
 }
 
 // CreateTopic creates a topic, and fails the test if the broker refuses it.
-func (b *Broker) CreateTopic(t *testing.T, name string, partitions int32,
+func (b *Broker) CreateTopic(t testing.TB, name string, partitions int32,
 	configs map[string]*string) {
 	t.Helper()
 	response, err := b.Admin(t).CreateTopic(Context(t), partitions, 1, configs, name)
@@ -43,8 +43,12 @@ func (b *Broker) CreateTopic(t *testing.T, name string, partitions int32,
 }
 
 // Context ends shortly before the test's own deadline, so that the call that hangs reports it.
-func Context(t *testing.T) context.Context {
-	deadline, ok := t.Deadline()
+func Context(t testing.TB) context.Context {
+	test, ok := t.(*testing.T)
+	if !ok { // a benchmark has no deadline
+		return t.Context()
+	}
+	deadline, ok := test.Deadline()
 	if !ok {
 		return t.Context()
 	}
@@ -53,7 +57,7 @@ func Context(t *testing.T) context.Context {
 	return ctx
 }
 
-func newClient(t *testing.T, seeds []string, options []kgo.Opt) *kgo.Client {
+func newClient(t testing.TB, seeds []string, options []kgo.Opt) *kgo.Client {
 	t.Helper()
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...)}, options...)...)
 	testutil.Must(t, err)

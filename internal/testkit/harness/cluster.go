@@ -43,12 +43,12 @@ type Cluster struct {
 	// Running has the brokers that the cluster has launched and has not stopped, killed or suspended.
 	Running map[int32]*Broker
 
-	t     *testing.T
+	t     testing.TB
 	nodes map[int32]*Broker
 }
 
 // NewCluster prepares a cluster on an API server. It starts no process.
-func NewCluster(t *testing.T, kubernetes *kubeenv.Env, options ClusterOptions) *Cluster {
+func NewCluster(t testing.TB, kubernetes *kubeenv.Env, options ClusterOptions) *Cluster {
 	t.Helper()
 	c := &Cluster{
 		ClusterOptions: options,
@@ -73,7 +73,7 @@ func NewCluster(t *testing.T, kubernetes *kubeenv.Env, options ClusterOptions) *
 
 // NewAdminCluster is NewCluster in a new namespace, with processes that may do everything.
 // It is quicker, because it does not render the Helm chart.
-func NewAdminCluster(t *testing.T, kubernetes *kubeenv.Env, options ClusterOptions) *Cluster {
+func NewAdminCluster(t testing.TB, kubernetes *kubeenv.Env, options ClusterOptions) *Cluster {
 	t.Helper()
 	namespace, err := kubernetes.Namespace(t.Context())
 	testutil.Must(t, err)
@@ -206,7 +206,7 @@ func (c *Cluster) Suspend(id int32) (resume func()) {
 }
 
 // Client returns a client of the running brokers that is closed when t ends.
-func (c *Cluster) Client(t *testing.T, options ...kgo.Opt) *kgo.Client {
+func (c *Cluster) Client(t testing.TB, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	var seeds []string
 	for _, b := range c.Running {

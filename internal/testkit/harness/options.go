@@ -50,7 +50,7 @@ type Options struct {
 	MayCrash bool
 }
 
-func (o Options) withDefaults(t *testing.T) Options {
+func (o Options) withDefaults(t testing.TB) Options {
 	if o.Dir == "" {
 		o.Dir = t.TempDir()
 	}
@@ -66,7 +66,7 @@ func (o Options) withDefaults(t *testing.T) Options {
 	return o
 }
 
-func (o Options) binary(t *testing.T) string {
+func (o Options) binary(t testing.TB) string {
 	t.Helper()
 	if o.Binary != "" {
 		return o.Binary
@@ -75,7 +75,7 @@ func (o Options) binary(t *testing.T) string {
 }
 
 // Binary returns the absolute path of the kaas under test, which KAAS_BIN names.
-func Binary(t *testing.T) string {
+func Binary(t testing.TB) string {
 	t.Helper()
 	path := os.Getenv("KAAS_BIN")
 	if path == "" {
@@ -87,7 +87,7 @@ func Binary(t *testing.T) string {
 }
 
 // FreeAddress returns a loopback address that a process can listen on later.
-func FreeAddress(t *testing.T) string {
+func FreeAddress(t testing.TB) string {
 	t.Helper()
 	address, err := process.FreeAddress()
 	testutil.Must(t, err)
