@@ -84,6 +84,9 @@ type clientPattern struct {
 	leastRatio float64
 }
 
+// leastWorkers is how many of the slow handler's workers a backlog must keep busy, on average.
+const leastWorkers = 3
+
 var (
 	slowHandler    = clientPattern{"slow-handler", "slow", 8, 48_000, 1000, 0.8}
 	clientPatterns = []clientPattern{
@@ -153,25 +156,36 @@ func (p clientPattern) shortJob() clientJob {
 	return clientJob{p.action, p.name, p.records, 1500 * time.Millisecond}
 }
 
-// These clients fetch again only when the workers have finished a response. The number of busy
-// workers hardly depends on the machine's load, which slows the handlers too. It is about 1 if a
-// response has only one partition.
+// franz-go, kafkajs and Sarama fetch again only when their workers, one for each partition, have
+// finished a response. So the largest partition of a response decides how long that takes, and only
+// one worker is busy if a response has only one partition.
 func TestBacklogKeepsAllWorkersBusy(t *testing.T) {
 	t.Parallel()
-	const records, leastWorkers = 12_000, 3
 	const kafkasSendBuffer = "socket.send.buffer.bytes=102400" // as in its sample server.properties
-	b := startBrokerWithoutDisk(t, kafkasSendBuffer, "offsets.topic.num.partitions=1")
-	awaitInternalTopics(t, b)
+	b := startBrokerWithoutDisk(t, kafkasSendBuffer)
 	slowHandler.prepare(t, b)
-	for _, name := range []string{"franz-go", "kafkajs", "sarama"} {
+	for name, options := range map[string][]kgo.Opt{
+		"franz-go's defaults":   nil,
+		"no session":            {kgo.DisableFetchSessions()},
+		"no session and 10 MiB": {kgo.DisableFetchSessions(), kgo.FetchMaxBytes(10 << 20)},
+	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			job := clientJob{slowHandler.action, slowHandler.name, records, time.Minute}
-			result := patternClients[name](t)(t, b, job)
-			workers := result.busy / result.elapsed
-			t.Logf("%.0f records a second, %.1f busy workers", result.rate(), workers)
+			client := b.Client(t, append(options, kgo.ConsumeTopics(slowHandler.name))...)
+			records, steps := 0, 0
+			for records < slowHandler.records/4 {
+				fetches := client.PollFetches(testContext(t))
+				must(t, fetches.Err())
+				largest := 0
+				fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+					largest = max(largest, len(p.Records))
+				})
+				records += fetches.NumRecords()
+				steps += largest
+			}
+			workers := float64(records) / float64(steps)
+			t.Logf("%.1f of %d workers are busy", workers, slowHandler.partitions)
 			if workers < leastWorkers {
-				t.Errorf("%.1f of %d workers are busy", workers, slowHandler.partitions)
+				t.Errorf("want at least %d", leastWorkers)
 			}
 		})
 	}

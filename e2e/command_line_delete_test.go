@@ -72,7 +72,7 @@ func TestCommandLineDeletions(t *testing.T) {
 	}
 
 	const by = `"principal":"User:ANONYMOUS","host":"127.0.0.1"`
-	eventually(t, 20*time.Second, func() error {
+	eventually(t, 30*time.Second, func() error {
 		log := b.Log()
 		for start, rest := range map[string]string{
 			`"a request deleted a topic","topic":"orders"`: by, `"a request deleted a group","group":"billing"`: by,

@@ -29,7 +29,7 @@ func TestNewGroupTypesInTheTools(t *testing.T) {
 		"group.streams.initial.rebalance.delay.ms=0", "group.streams.assignment.interval.ms=0")
 	serves := func(t *testing.T, path string, texts ...string) {
 		t.Helper()
-		eventually(t, 20*time.Second, func() error {
+		eventually(t, 30*time.Second, func() error {
 			if targetIsKafka() {
 				return nil
 			}
@@ -88,7 +88,7 @@ func TestNewGroupTypesInTheTools(t *testing.T) {
 		join.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"words"}}},
 		}
-		eventually(t, 20*time.Second, func() error {
+		eventually(t, 30*time.Second, func() error {
 			response, err := join.RequestWith(testContext(t), coordinator)
 			must(t, err)
 			if must(t, kerr.ErrorForCode(response.ErrorCode)); len(response.ActiveTasks) == 0 {

@@ -49,7 +49,7 @@ func TestManifestsOfApacheKafka(t *testing.T) {
 	} {
 		kafka.ok("hunter2-hunter2", line)
 	}
-	eventually(t, 20*time.Second, func() error { // the broker learns of changes in their order
+	eventually(t, 30*time.Second, func() error { // the broker learns of changes in their order
 		if !strings.Contains(kafka.ok("", "configs describe -o yaml"), "KafkaClientMetrics") {
 			return errors.New("the subscription is not listed")
 		}

@@ -60,7 +60,7 @@ func (c commandLine) prints(words, want string) {
 // shows waits for a text in the output, whose white space is reduced to single spaces.
 func (c commandLine) shows(words, want string) {
 	c.t.Helper()
-	eventually(c.t, 20*time.Second, func() error {
+	eventually(c.t, 30*time.Second, func() error {
 		stdout, stderr, err := c.try("", words)
 		if err != nil || !strings.Contains(strings.Join(strings.Fields(stdout), " "), want) {
 			return fmt.Errorf("kaas %s: %v, want %q in:\n%s%s", words, err, want, stdout, stderr)

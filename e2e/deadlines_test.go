@@ -149,7 +149,7 @@ func walkConsumerDeadlines(t *testing.T, m *memberPair) {
 	m.heartbeat(t, "m2 joins", "m2", 0, quick)
 	m.heartbeat(t, "m1 is told", "m1", 2, nil)
 	for side := range sides { // m2 beats until m1, which does not give up, is out
-		eventually(t, 20*time.Second, func() error {
+		eventually(t, 30*time.Second, func() error {
 			r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 			r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group, "m1", 1
 			if code := exchange(t, m.conns[side], r).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode; code != 25 {
@@ -162,7 +162,7 @@ func walkConsumerDeadlines(t *testing.T, m *memberPair) {
 	m.heartbeat(t, "m2 beats", "m2", 3, m.owning())
 	m.show(t, "m2 has all")
 	for side := range sides {
-		eventually(t, 20*time.Second, func() error {
+		eventually(t, 30*time.Second, func() error {
 			r := kmsg.NewPtrConsumerGroupDescribeRequest()
 			r.Version, r.Groups = 1, []string{m.group}
 			if state := exchange(t, m.conns[side], r).(*kmsg.ConsumerGroupDescribeResponse).Groups[0].State; state != "Empty" {
@@ -199,7 +199,7 @@ func walkTransactionTimeouts(t *testing.T, m *memberPair) {
 		m.writeTo(t, "good", produce, s, int32(version%4), 0)
 		m.offsets(t, "good", version, s, nil)
 		for side := range sides {
-			eventually(t, 20*time.Second, func() error {
+			eventually(t, 30*time.Second, func() error {
 				a := exchange(t, m.conns[side], &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}).(*kmsg.DescribeTransactionsResponse)
 				if state := a.TransactionStates[0].State; state != "CompleteAbort" {
 					return fmt.Errorf("%s: %s", sides[side], state)

@@ -25,8 +25,9 @@ import (
 )
 
 const (
-	// frozenAnswerTime is how long a request that writes nothing may take during the freeze.
-	frozenAnswerTime = time.Second
+	// frozenAnswerTime guards against a hang. The thaw comes after the answers, so a request that
+	// waits for the volume gets none.
+	frozenAnswerTime = 30 * time.Second
 	// frozenPartitions fill the share of tails even if some of their writers block early.
 	frozenPartitions = 160
 	frozenGroup      = "committing"

@@ -75,7 +75,7 @@ func (m *memberPair) get(t *testing.T, w *waiting) {
 func (m *memberPair) state(t *testing.T, want string, members int) {
 	t.Helper()
 	for side := range sides {
-		eventually(t, 20*time.Second, func() error {
+		eventually(t, 30*time.Second, func() error {
 			r := kmsg.NewPtrDescribeGroupsRequest()
 			r.Version, r.Groups = 5, []string{m.group}
 			one := exchange(t, m.conns[side], r).(*kmsg.DescribeGroupsResponse).Groups[0]

@@ -83,7 +83,7 @@ func allManifests(t *testing.T, b *harness.Broker) string {
 func editManifest(t *testing.T, b *harness.Broker, file, old, new string) {
 	t.Helper()
 	// kubectl replace fails with a conflict when the operator has written status since the read.
-	eventually(t, 20*time.Second, func() error {
+	eventually(t, 30*time.Second, func() error {
 		content := manifestOf(t, b, file)
 		mustContain(t, content, old)
 		content = strings.Replace(content, old, new, 1)

@@ -107,13 +107,14 @@ func TestBlockedNetworkVolumeLeavesTheEventLoopFree(t *testing.T) {
 			answered <- name
 		})
 	}
-	// The requests above arrive at some time within this second.
+	// The requests above arrive at some time within this second. The volume resumes only after
+	// the answers to those below, whose timeout guards against a hang.
 	for began := time.Now(); time.Since(began) < time.Second; {
-		quick, cancel := context.WithTimeout(ctx, 5*time.Second)
+		guarded, cancel := context.WithTimeout(ctx, 30*time.Second)
 		epochs := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		epochs.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: 2, CurrentLeaderEpoch: -1}, {Partition: 3, CurrentLeaderEpoch: -1}}}}
-		_, epochsErr := epochs.RequestWith(quick, c.broker)
-		err := errors.Join(epochsErr, listOffsets(quick, c, 1, -1), listOffsets(quick, c, 2, -2), harness.Ping(b.Address))
+		_, epochsErr := epochs.RequestWith(guarded, c.broker)
+		err := errors.Join(epochsErr, listOffsets(guarded, c, 1, -1), listOffsets(guarded, c, 2, -2), harness.Ping(b.Address))
 		cancel()
 		must(t, err)
 	}

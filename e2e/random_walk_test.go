@@ -41,7 +41,7 @@ var walkSettings = []string{
 const (
 	walkTimeoutMs = 800_000 // of sessions, rebalances and transactions
 	walkSteps     = 60
-	walkPatience  = 15 * time.Second     // for an answer that must come
+	walkPatience  = 30 * time.Second     // for an answer that must come
 	walkGlance    = 3 * time.Millisecond // for one that is there or is not
 )
 

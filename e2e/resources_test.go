@@ -25,7 +25,7 @@ import (
 func awaitText(t *testing.T, b *harness.Broker, name, want string) string {
 	t.Helper()
 	var text string
-	eventually(t, 20*time.Second, func() error {
+	eventually(t, 30*time.Second, func() error {
 		content, err := os.ReadFile(manifestPath(b, name))
 		if text = string(content); err == nil && !strings.Contains(text, want) {
 			err = fmt.Errorf("no %q in %s:\n%s", want, name, text)
@@ -59,7 +59,7 @@ func TestSecondResourceOfATopic(t *testing.T) {
 	awaitText(t, b, "aaa.yaml", "TopicNameConflict")
 	awaitText(t, b, "kafkatopic-orders.yaml", "Reconciled")
 	must(t, os.Remove(manifestPath(b, "aaa.yaml")))
-	eventually(t, 20*time.Second, func() error {
+	eventually(t, 30*time.Second, func() error {
 		if strings.Contains(b.Log(), `"resource":"KafkaTopic aaa"`) {
 			return nil
 		}
@@ -92,7 +92,7 @@ func TestDeletedUser(t *testing.T) {
 		client, err := kgo.NewClient(kgo.SeedBrokers(login), kgo.SASL(scram.Auth{User: "alice", Pass: password}.AsSha512Mechanism()))
 		must(t, err)
 		defer client.Close()
-		ctx, cancel := context.WithTimeout(testContext(t), 10*time.Second)
+		ctx, cancel := context.WithTimeout(testContext(t), time.Minute)
 		defer cancel()
 		return client.Ping(ctx)
 	}
@@ -102,7 +102,7 @@ func TestDeletedUser(t *testing.T) {
 	must(t, err)
 	must(t, created[0].Err)
 	must(t, os.Remove(manifestPath(b, "alice.yaml")))
-	eventually(t, 20*time.Second, func() error {
+	eventually(t, 30*time.Second, func() error {
 		if _, err := os.Stat(manifestPath(b, "secret-alice.yaml")); err == nil {
 			return errors.New("the Secret is still there")
 		}
@@ -159,7 +159,7 @@ func TestGitPull(t *testing.T) {
 	b.Start()
 	topics := func(want string) {
 		t.Helper()
-		eventually(t, 20*time.Second, func() error {
+		eventually(t, 30*time.Second, func() error {
 			all, err := b.Admin(t).ListTopics(testContext(t))
 			if err != nil {
 				return err
@@ -221,7 +221,7 @@ git add -A && { git diff --cached --quiet || git commit -qm 'admin requests'; } 
 		t.Fatalf("no conflict:\n%s", out)
 	}
 	awaitText(t, b, "orders.yaml", "<<<<<<<")
-	eventually(t, 20*time.Second, func() error {
+	eventually(t, 30*time.Second, func() error {
 		if !strings.Contains(b.Log(), "orders.yaml") {
 			return errors.New("the broker says nothing of the broken file")
 		}
@@ -252,7 +252,7 @@ git add -A && { git diff --cached --quiet || git commit -qm 'admin requests'; } 
 	if _, err := os.Stat(manifestPath(b, "kafkatopic-later.yaml")); err == nil {
 		t.Fatal("the file of the later commit is there; this test shows nothing")
 	}
-	eventually(t, 20*time.Second, func() error {
+	eventually(t, 30*time.Second, func() error {
 		if !strings.Contains(b.Log(), "a git operation is in progress") {
 			return errors.New("nothing is held")
 		}

@@ -119,7 +119,7 @@ func awaitQueries(t *testing.T, endpoints []string, written map[string]int) {
 		must(t, err)
 		ports = append(ports, port)
 	}
-	client := &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := &http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}
 	eventually(t, 100*time.Second, func() error {
 		actives := map[string]bool{}
 		for word, count := range written {

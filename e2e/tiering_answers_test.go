@@ -202,7 +202,7 @@ func (s *tieringScript) fetch(version int16, isolation int8, offset int64, maxBy
 	for began := time.Now(); ; {
 		answer := &exchange(s.t, s.conn, request).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		end := []int64{answer.HighWatermark, answer.LastStableOffset}[isolation]
-		if answer.ErrorCode != 0 || len(answer.RecordBatches) > 0 || offset >= end || time.Since(began) > 20*time.Second {
+		if answer.ErrorCode != 0 || len(answer.RecordBatches) > 0 || offset >= end || time.Since(began) > 30*time.Second {
 			return answer
 		}
 	}

@@ -259,7 +259,7 @@ func transactionalBatch(producer int64, epoch int16, sequence int32) []byte {
 func (x *txnPair) settle(t *testing.T, id string) {
 	t.Helper()
 	for side := range sides {
-		eventually(t, 20*time.Second, func() error {
+		eventually(t, 30*time.Second, func() error {
 			answer := exchange(t, x.conns[side], &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}).(*kmsg.DescribeTransactionsResponse)
 			if state := answer.TransactionStates[0].State; strings.HasPrefix(state, "Prepare") {
 				return fmt.Errorf("%s is in %s", id, state)

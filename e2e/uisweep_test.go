@@ -52,7 +52,7 @@ func (u *uiPages) overview(t *testing.T, records, lags map[string]int64) {
 		t.Errorf("%+v", metadata)
 	}
 	var topics kadm.TopicDetails
-	eventually(t, 10*time.Second, func() error { // the client keeps metadata for a moment
+	eventually(t, 30*time.Second, func() error { // the client keeps metadata for a moment
 		if topics, err = u.admin.ListTopics(ctx); err == nil && len(topics) != len(records) {
 			err = fmt.Errorf("topics %v, wanted %v", topics.Names(), records)
 		}

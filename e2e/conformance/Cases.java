@@ -116,7 +116,7 @@ final class Cases {
         request.topics().add(new CreateTopicsRequestData.CreatableTopic().setName(name).setNumPartitions(partitions)
             .setReplicationFactor((short) 1));
         wire.exchange(ApiKeys.CREATE_TOPICS, best(ApiKeys.CREATE_TOPICS), request).ok();
-        long giveUp = System.nanoTime() + TIMEOUT_MS * 1_000_000L;
+        long giveUp = System.nanoTime() + Wire.READ_TIMEOUT_MS * 1_000_000L;
         while (true) {
             Wire.Reply reply = wire.exchange(ApiKeys.METADATA, best(ApiKeys.METADATA), new MetadataRequestData()
                 .setAllowAutoTopicCreation(false)

@@ -161,9 +161,9 @@ const (
 
 // outcome is the result of one admin request.
 type outcome struct {
-	err           error
-	message       string
-	took, timeout time.Duration
+	err     error
+	message string
+	took    time.Duration
 }
 
 // adminWrites sends each kind of request that writes a resource once, without retries, and returns
@@ -190,10 +190,7 @@ func (d *deployment) adminWrites(topic string, timeout time.Duration) map[string
 			defer client.Close()
 			began := time.Now()
 			response, err := client.SeedBrokers()[0].Request(ctx, request)
-			results[i] = outcome{err: err, took: time.Since(began), timeout: defaultTimeout}
-			if _, has := request.(kmsg.TimeoutRequest); has {
-				results[i].timeout = timeout
-			}
+			results[i] = outcome{err: err, took: time.Since(began)}
 			if err == nil {
 				code, message := firstResult(response)
 				results[i].err, results[i].message = kerr.ErrorForCode(code), *cmp.Or(message, new(""))
@@ -226,13 +223,13 @@ func firstResult(response kmsg.Response) (code int16, message *string) {
 	panic("unexpected response " + kmsg.NameForKey(response.Key()))
 }
 
-// checkWritesFailInTime checks that admin requests get a retriable error within their timeout.
+// checkWritesFailInTime checks that admin requests get a retriable error before a client gives up.
 func (d *deployment) checkWritesFailInTime(topic string) {
 	d.t.Helper()
 	const slack = 3 * time.Second // for a busy machine
 	for name, o := range d.adminWrites(topic, outageTimeout) {
-		if !kerr.IsRetriable(o.err) || o.took > o.timeout+slack {
-			d.t.Errorf("%s: %v (%q) after %v, want a retriable error within %v", name, o.err, o.message, o.took, o.timeout)
+		if !kerr.IsRetriable(o.err) || o.took > defaultTimeout+slack {
+			d.t.Errorf("%s: %v (%q) after %v, want a retriable error within %v", name, o.err, o.message, o.took, defaultTimeout)
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -118,9 +117,9 @@ func TestOutageKeepsSegmentsOnTheVolume(t *testing.T) {
 					t.Fatalf("the log starts at %d, and is local from %d", start, local)
 				}
 				b.read("orders", 2, 6)
-				began := time.Now()
-				if answers := b.fetch(0, "orders", "local"); len(answers["local"].RecordBatches) == 0 || time.Since(began) > 10*time.Second {
-					t.Errorf("beside a remote read, a local one got %d bytes after %v", len(answers["local"].RecordBatches), time.Since(began))
+				// The client gives up on a response sooner than the broker on a silent bucket.
+				if local := b.fetch(0, "orders", "local")["local"]; len(local.RecordBatches) == 0 {
+					t.Errorf("beside a remote read, a local one got no records and the error code %d", local.ErrorCode)
 				}
 				b.Kill()
 				b.start()

@@ -80,7 +80,7 @@ func (l *ledger) verify(m *machine) {
 	ends.Each(func(end kadm.ListedOffset) { unread += end.Offset })
 	missing := maps.Clone(l.acknowledged)
 	for unread > 0 {
-		poll, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		poll, cancel := context.WithTimeout(t.Context(), time.Minute)
 		fetches := client.PollFetches(poll)
 		cancel()
 		if err := fetches.Err(); err != nil {

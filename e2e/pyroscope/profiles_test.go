@@ -73,7 +73,7 @@ func (s *server) ask(tenant, method string, request map[string]any, answer any) 
 
 func (s *server) do(tenant, method, path, body string, answer any) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, s.address+path, strings.NewReader(body))
 	must(s.t, err)
