@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -106,8 +108,8 @@ func TestDeletedUser(t *testing.T) {
 		if _, err := os.Stat(manifestPath(b, "secret-alice.yaml")); err == nil {
 			return errors.New("the Secret is still there")
 		}
-		if log() == nil {
-			return errors.New("the login is still taken")
+		if err := log(); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+			return cmp.Or(err, errors.New("the login is still taken"))
 		}
 		found, err := b.Admin(t).DescribeACLs(testContext(t), all)
 		if err == nil && len(found[0].Described) > 0 {

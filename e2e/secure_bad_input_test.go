@@ -13,6 +13,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -149,12 +150,22 @@ func (s *secureBroker) badCertificates(t *testing.T) {
 			if err == nil {
 				_, err = readAnswer(conn, request)
 			}
-			if (err == nil) != (name == "good") || errors.Is(err, os.ErrDeadlineExceeded) {
+			if name == "good" && err != nil || name != "good" && !isTLSRefusal(err, version) {
 				t.Errorf("%s, %s certificate: %v", tls.VersionName(version), name, err)
 			}
 		}
 	}
 	s.mustServe(t, "SASL_SSL")
+}
+
+// isTLSRefusal reports whether err is the broker's alert. With TLS 1.3 the client has finished its
+// handshake when it is refused, so its request may meet a closed connection instead.
+func isTLSRefusal(err error, version uint16) bool {
+	if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Op == "remote error" {
+		return true
+	}
+	reset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return version == tls.VersionTLS13 && (reset || errors.Is(err, io.EOF))
 }
 
 // authenticate starts a SASL exchange and returns a function that sends its next message.

@@ -24,9 +24,11 @@ func TestHealthCheckNeedsNoAddressLoginOrShell(t *testing.T) {
 		"--override=listeners=SASL_PLAINTEXT://:7000", "--override=sasl.enabled.mechanisms=SCRAM-SHA-512",
 	})...)
 	c.awaitHealth(t, "healthy")
-	if output, err := c.try("sh", "-c", "true"); err == nil {
+	output, err := c.try("sh", "-c", "true")
+	if err == nil {
 		t.Errorf("the production image has a shell: %s", output)
 	}
+	mustContain(t, output, "executable file not found")
 }
 
 // A broker on a new volume waits for its bucket. Another container on its network must not hide that.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -142,10 +143,11 @@ func (s *standby) destroySource() {
 
 // promote requires that the promotion keeps what was copied, and adds only the aborts.
 func (s *standby) promote(copied map[history.Partition]*logcopy.Log, torn []*kgo.Record) {
-	if out, err := s.command("promote --all --timeout 2s"); err == nil {
-		s.t.Fatalf("a promotion without the source and without --force has succeeded:\n%s", out)
+	out, err := s.command("promote --all --timeout 10s")
+	if err == nil || !strings.Contains(err.Error(), "nothing was promoted") {
+		s.t.Fatalf("a promotion without the source and without --force was not refused: %v\n%s", err, out)
 	}
-	out, err := s.command("promote --all --force")
+	out, err = s.command("promote --all --force")
 	s.must(err)
 	s.say("%s", out)
 	markers := map[history.Partition]int64{}

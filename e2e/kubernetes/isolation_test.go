@@ -3,9 +3,12 @@
 package kubernetes
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/internal/testkit/testutil"
 )
@@ -36,8 +39,10 @@ func TestClustersInOneNamespace(t *testing.T) {
 		must(t, err)
 		must(t, expect("the topics of cluster "+d.Name, fmt.Sprint(topics.Names()), "[only"+d.Name+" orders]"))
 		for _, other := range clusters {
-			if _, err := d.visibleTo("user"+other.Name, "user"+other.Name+" secret"); other != d && err == nil {
-				t.Errorf("the user of cluster %q can log in to cluster %q", other.Name, d.Name)
+			_, err := d.visibleTo("user"+other.Name, "user"+other.Name+" secret")
+			if other != d && !errors.Is(err, kerr.SaslAuthenticationFailed) {
+				t.Errorf("the user of cluster %q logs in to cluster %q: got %v, want SASL_AUTHENTICATION_FAILED",
+					other.Name, d.Name, err)
 			}
 		}
 	}

@@ -112,8 +112,8 @@ func TestTeamStaysWithinItsPrefixes(t *testing.T) {
 	d := sharedControlPlane(t).deploy(noRetention, "super.users=User:ANONYMOUS;User:admin;User:b.root")
 	a, b := d.newTeam(), d.newTeam()
 	d.confine(a, b, "%s:a.,%s:b.")
-	if _, err := b.try("", "get", "kafkatopics", "--namespace", a.Namespace); err == nil {
-		t.Fatal("one team may read the other's resources")
+	if out, err := b.try("", "get", "kafkatopics", "--namespace", a.Namespace); !strings.Contains(out, "(Forbidden)") {
+		t.Fatalf("one team reads the other's resources: got %v, want Forbidden", err)
 	}
 
 	// The other team's resources are the older ones.

@@ -3,11 +3,13 @@
 package kubernetes
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/internal/testkit/harness"
 )
@@ -20,10 +22,11 @@ func (l *load) mustBeKept() {
 	d := l.d
 	d.t.Helper()
 	d.await(l.topic+" is not served", func() error {
-		if _, err := d.topic(l.topic); err == nil {
-			return errors.New("it is served")
+		_, err := d.topic(l.topic)
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return nil
 		}
-		return nil
+		return cmp.Or(err, errors.New("it is served"))
 	})
 	deleted := d.createTopic("deleted", 1)
 	d.kubectl("delete", "kafkatopic", "deleted")

@@ -3,6 +3,7 @@
 package brokers
 
 import (
+	"errors"
 	"path/filepath"
 	"testing"
 
@@ -46,7 +47,9 @@ func TestSchemaTopicFromABackupUsesNoIDAgain(t *testing.T) {
 	if id := register("saved"); id != saved {
 		t.Errorf("the saved schema has id %d, want %d", id, saved)
 	}
-	if schema, err := registry.SchemaByID(t.Context(), lost); err == nil {
-		t.Errorf("the lost id %d means %s", lost, schema.Schema)
+	schema, err := registry.SchemaByID(t.Context(), lost)
+	refusal, ok := errors.AsType[*sr.ResponseError](err)
+	if !ok || refusal.ErrorCode != sr.ErrSchemaNotFound.Code {
+		t.Errorf("the lost id %d: got %q and %v, want SCHEMA_NOT_FOUND", lost, schema.Schema, err)
 	}
 }
