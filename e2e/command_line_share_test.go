@@ -63,10 +63,12 @@ func TestCommandLineDrainsShareGroups(t *testing.T) {
 			const deliveryLimit = 5
 			for range deliveryLimit + 1 {
 				cmd := c.command("", drain)
-				cmd.Stdout = full
+				var stderr strings.Builder
+				cmd.Stdout, cmd.Stderr = full, &stderr
 				if cmd.Run() == nil {
 					c.t.Fatal("a run that could write nothing has succeeded")
 				}
+				mustContain(c.t, stderr.String(), "no space left on device")
 			}
 			c.prints(drain, "a\nb\n")
 		})
