@@ -24,7 +24,7 @@ type franzJob struct {
 	busy  time.Duration // guarded by mu
 }
 
-func runFranzJob(t *testing.T, b *harness.Broker, job clientJob) clientResult {
+func runFranzJob(t testing.TB, b *harness.Broker, job clientJob) clientResult {
 	j := &franzJob{clientJob: job, began: time.Now()}
 	group := newGroupName()
 	options := []kgo.Opt{kgo.SeedBrokers(b.Address)}
@@ -74,7 +74,7 @@ func (j *franzJob) result() clientResult {
 		time.Since(j.first).Seconds(), j.busy.Seconds()}
 }
 
-func (j *franzJob) consume(t *testing.T, client *kgo.Client) {
+func (j *franzJob) consume(t testing.TB, client *kgo.Client) {
 	ctx := testContext(t)
 	for j.take(0) {
 		fetches := client.PollFetches(ctx)
@@ -106,7 +106,7 @@ func (j *franzJob) handleSlowly(records int) {
 	j.busy += time.Since(began)
 }
 
-func (j *franzJob) copy(t *testing.T, session *kgo.GroupTransactSession) {
+func (j *franzJob) copy(t testing.TB, session *kgo.GroupTransactSession) {
 	ctx := testContext(t)
 	for j.take(0) {
 		fetches := session.PollRecords(ctx, 100)
@@ -127,7 +127,7 @@ func (j *franzJob) copy(t *testing.T, session *kgo.GroupTransactSession) {
 	}
 }
 
-func (j *franzJob) write(t *testing.T, client *kgo.Client) {
+func (j *franzJob) write(t testing.TB, client *kgo.Client) {
 	ctx, value := testContext(t), make([]byte, 200)
 	written := kgo.AbortingFirstErrPromise(client)
 	for i := 0; j.take(1); i++ {

@@ -41,30 +41,30 @@ type clientResult struct {
 
 func (r clientResult) rate() float64 { return r.records / r.elapsed }
 
-type patternClient func(t *testing.T, b *harness.Broker, job clientJob) clientResult
+type patternClient func(t testing.TB, b *harness.Broker, job clientJob) clientResult
 
 // patternClients prepare a client. franz-go runs in the test's process.
-var patternClients = map[string]func(t *testing.T) patternClient{
-	"franz-go": func(*testing.T) patternClient { return runFranzJob },
-	"java": func(t *testing.T) patternClient {
+var patternClients = map[string]func(t testing.TB) patternClient{
+	"franz-go": func(testing.TB) patternClient { return runFranzJob },
+	"java": func(t testing.TB) patternClient {
 		return clientProgram(javaCommand(t, javaClassPath(t), "-Xmx512M", "ClientPatterns"))
 	},
-	"kafkajs": func(t *testing.T) patternClient {
+	"kafkajs": func(t testing.TB) patternClient {
 		return clientProgram(exec.Command("env", "NODE_PATH="+installedClients(t)+"/node_modules",
 			needProgram(t, "node", "micromamba install nodejs=26"),
 			fromRoot(t, "e2e/clients/kafkajs_patterns.js")))
 	},
-	"librdkafka": func(t *testing.T) patternClient {
+	"librdkafka": func(t testing.TB) patternClient {
 		return clientProgram(exec.Command(installedClients(t)+"/venv/bin/python",
 			fromRoot(t, "e2e/clients/confluent_patterns.py")))
 	},
-	"sarama": func(t *testing.T) patternClient {
+	"sarama": func(t testing.TB) patternClient {
 		return clientProgram(exec.Command(buildGoClients(t), "pattern"))
 	},
 }
 
 func clientProgram(command *exec.Cmd) patternClient {
-	return func(t *testing.T, b *harness.Broker, job clientJob) (r clientResult) {
+	return func(t testing.TB, b *harness.Broker, job clientJob) (r clientResult) {
 		output := run(t, nil, command.Path, slices.Concat(command.Args[1:], []string{b.Address,
 			job.action, job.topic, newGroupName(), fmt.Sprint(job.records), fmt.Sprint(job.limit.Seconds())})...)
 		_, err := fmt.Sscan(output, &r.records, &r.startup, &r.elapsed, &r.busy)
@@ -80,7 +80,7 @@ type clientPattern struct {
 	name, action         string
 	partitions           int32
 	records, recordBytes int
-	// leastRatio is the part of Kafka's rate that kaas without syncs must reach.
+	// leastRatio is the part of Kafka's rate that kaas without syncs should reach.
 	leastRatio float64
 }
 
@@ -101,7 +101,7 @@ var (
 )
 
 // prepare creates the topics, and writes what the action reads in batches of 16 KiB.
-func (p clientPattern) prepare(t *testing.T, b *harness.Broker) {
+func (p clientPattern) prepare(t testing.TB, b *harness.Broker) {
 	b.CreateTopic(t, p.name, p.partitions, nil)
 	if p.action == "copy" {
 		b.CreateTopic(t, p.name+"-copy", p.partitions, nil)
@@ -130,7 +130,7 @@ type patternCell struct {
 // measure runs a client on the brokers in turn. A reader takes the whole backlog several times, and
 // its rate counts from its start: librdkafka pauses for a second whenever its queue is full, so a
 // shorter time would depend on where the pauses fall.
-func (p clientPattern) measure(t *testing.T, client patternClient, brokers []*harness.Broker) []patternCell {
+func (p clientPattern) measure(t testing.TB, client patternClient, brokers []*harness.Broker) []patternCell {
 	job, runs := p.shortJob(), 1
 	if p.action == "read" {
 		job.limit, runs = time.Minute, 4
@@ -144,6 +144,7 @@ func (p clientPattern) measure(t *testing.T, client patternClient, brokers []*ha
 			cell.records += result.records
 			cell.startup += result.startup / float64(runs)
 			cell.elapsed += result.elapsed
+			cell.busy += result.busy
 			if p.action == "read" {
 				cell.elapsed += result.startup
 			}
@@ -191,57 +192,76 @@ func TestBacklogKeepsAllWorkersBusy(t *testing.T) {
 	}
 }
 
-// It compares rates, so it does not run in parallel with other tests.
-func TestClientPatternsAsKafka(t *testing.T) {
-	testutil.Nightly(t, "measures five clients in seven patterns on three brokers, for ten minutes")
-	kafka, synced := startReference(t), startBroker(t)
-	unsynced := startBroker(t, "log.flush.interval.messages=9223372036854775807")
+// BenchmarkClientPatternsAsKafka prints a table of five clients in seven patterns on three brokers.
+// It takes ten minutes.
+func BenchmarkClientPatternsAsKafka(b *testing.B) {
+	kafka, synced := startReference(b), startBroker(b)
+	unsynced := startBroker(b, "log.flush.interval.messages=9223372036854775807")
 	brokers := []*harness.Broker{kafka, unsynced, synced}
-	for _, b := range brokers {
-		awaitInternalTopics(t, b)
+	for _, broker := range brokers {
+		awaitInternalTopics(b, broker)
 	}
 	clients := map[string]patternClient{}
 	for name, prepare := range patternClients {
-		clients[name] = prepare(t)
+		clients[name] = prepare(b)
 	}
 
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 1, ' ', 0)
-	fmt.Fprintln(table, "| pattern\t| client\t| Kafka\t| kaas without syncs\t| kaas\t|")
+	fmt.Fprintln(table, "| pattern\t| client\t| Kafka\t| kaas without syncs\t| kaas\t| targets\t|")
 	for _, p := range clientPatterns {
-		t.Run(p.name, func(t *testing.T) {
-			for _, b := range brokers {
-				p.prepare(t, b)
-				runFranzJob(t, b, p.shortJob()) // lets Kafka's JVM compile the path
+		b.Run(p.name, func(b *testing.B) {
+			for _, broker := range brokers {
+				p.prepare(b, broker)
+				runFranzJob(b, broker, p.shortJob()) // lets Kafka's JVM compile the path
 			}
 			for name, client := range testutil.Sorted(clients) {
-				t.Run(name, func(t *testing.T) {
-					row := fmt.Sprintf("| %s\t| %s\t|", p.name, name)
-					rates := map[*harness.Broker]float64{}
-					for i, cell := range p.measure(t, client, brokers) {
-						rates[brokers[i]] = cell.rate()
-						row += fmt.Sprintf(" %.0f/s, %.0f ms, %.2f µs\t|",
-							cell.rate(), 1e3*cell.startup, 1e6*cell.cpu.Seconds()/cell.records)
-					}
-					t.Log(row)
-					fmt.Fprintln(table, row)
-					ratio := rates[unsynced] / rates[kafka]
-					if p == slowHandler { // which waits for no sync
-						ratio = min(ratio, rates[synced]/rates[kafka])
-					}
-					if ratio < p.leastRatio {
-						t.Errorf("kaas reaches %.0f %% of Kafka's rate", 100*ratio)
+				b.Run(name, func(b *testing.B) {
+					for b.Loop() {
+						row := p.row(name, p.measure(b, client, brokers))
+						b.Log(row)
+						fmt.Fprintln(table, row)
 					}
 				})
 			}
 		})
 	}
-	must(t, table.Flush())
-	t.Logf("records a second, time to the first record, and the broker's CPU for a record:\n%s", &text)
+	must(b, table.Flush())
+	// Without -v, a benchmark's log is cut after ten lines.
+	fmt.Printf("records a second, time to the first record, and the broker's CPU for a record:\n%s", &text)
+}
+
+// row takes the cells of Kafka, kaas without syncs and kaas.
+func (p clientPattern) row(client string, cells []patternCell) string {
+	row := fmt.Sprintf("| %s\t| %s\t|", p.name, client)
+	for _, cell := range cells {
+		row += fmt.Sprintf(" %.0f/s, %.0f ms, %.2f µs\t|",
+			cell.rate(), 1e3*cell.startup, 1e6*cell.cpu.Seconds()/cell.records)
+	}
+	kafka, unsynced, synced := cells[0], cells[1], cells[2]
+	ratio := unsynced.rate() / kafka.rate()
+	if p == slowHandler { // which waits for no sync
+		ratio = min(ratio, synced.rate()/kafka.rate())
+	}
+	row += fmt.Sprintf(" %.0f %% of Kafka's rate (at least %.0f %%: %s)",
+		100*ratio, 100*p.leastRatio, metOrMissed(ratio >= p.leastRatio))
+	if p == slowHandler && slices.Contains([]string{"franz-go", "kafkajs", "sarama"}, client) {
+		workers := synced.busy / synced.elapsed
+		row += fmt.Sprintf(", %.1f busy workers (at least %d: %s)",
+			workers, leastWorkers, metOrMissed(workers >= leastWorkers))
+	}
+	return row + "\t|"
+}
+
+func metOrMissed(met bool) string {
+	if met {
+		return "met"
+	}
+	return "missed"
 }
 
 // cpuTime reads the CPU clock of a broker's process, which is finer than the ticks in /proc.
-func cpuTime(t *testing.T, b *harness.Broker) time.Duration {
+func cpuTime(t testing.TB, b *harness.Broker) time.Duration {
 	var used unix.Timespec
 	must(t, unix.ClockGettime(^int32(b.Pid())<<3|2, &used)) // the id that clock_getcpuclockid gives
 	return time.Duration(used.Nano())

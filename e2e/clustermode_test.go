@@ -19,7 +19,7 @@ var controlPlane kubeenv.Shared
 func clusterMode() bool { return os.Getenv("KAAS_E2E_TARGET") == "cluster" }
 
 // startInCluster starts an operator and broker 1 of a new cluster.
-func startInCluster(t *testing.T, options harness.Options) *harness.Broker {
+func startInCluster(t testing.TB, options harness.Options) *harness.Broker {
 	t.Helper()
 	kubernetes, err := controlPlane.Get()
 	must(t, err)
@@ -31,7 +31,7 @@ func startInCluster(t *testing.T, options harness.Options) *harness.Broker {
 
 // awaitInternalTopics gives both sides of a comparison the same topics: kaas creates the internal
 // ones at its start in cluster mode, and Kafka on the first FindCoordinator.
-func awaitInternalTopics(t *testing.T, b *harness.Broker) {
+func awaitInternalTopics(t testing.TB, b *harness.Broker) {
 	t.Helper()
 	admin := b.Admin(t)
 	eventually(t, time.Minute, func() error {

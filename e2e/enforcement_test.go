@@ -27,7 +27,7 @@ func TestEnforcementMatrix(t *testing.T) {
 	var brokers [2]*harness.Broker
 	var conns [2]net.Conn
 	var logins [2]string
-	for side, start := range []func(*testing.T, ...string) *harness.Broker{startBrokerWithoutDisk, startReference} {
+	for side, start := range []func(testing.TB, ...string) *harness.Broker{startBrokerWithoutDisk, startReference} {
 		logins[side] = freeAddress(t)
 		brokers[side] = start(t, "listeners=PLAINTEXT://{address},SASL_PLAINTEXT://"+logins[side], "sasl.enabled.mechanisms=SCRAM-SHA-512",
 			"listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",

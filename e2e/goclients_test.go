@@ -70,7 +70,7 @@ func TestGoClientsReadBack(t *testing.T) {
 }
 
 // buildGoClients returns the program of tools/goclients.
-func buildGoClients(t *testing.T) string {
+func buildGoClients(t testing.TB) string {
 	program := filepath.Join(t.TempDir(), "goclients")
 	run(t, nil, "go", "-C", fromRoot(t, "tools/goclients"), "build", "-o", program, ".")
 	return program

@@ -32,13 +32,13 @@ func targetIsKafka() bool { return os.Getenv("KAAS_E2E_TARGET") == "kafka" }
 // startBroker starts a broker on a free port with an empty directory and
 // waits until it answers. Each setting is one line of server.properties, in which
 // {address} is that of the plaintext listener.
-func startBroker(t *testing.T, settings ...string) *harness.Broker {
+func startBroker(t testing.TB, settings ...string) *harness.Broker {
 	t.Helper()
 	return startOne(t, t.TempDir(), targetIsKafka(), nil, settings...)
 }
 
 // startReference starts Apache Kafka, for tests that compare two brokers.
-func startReference(t *testing.T, settings ...string) *harness.Broker {
+func startReference(t testing.TB, settings ...string) *harness.Broker {
 	t.Helper()
 	if clusterMode() {
 		testutil.Nightly(t, "repeats a comparison of standalone mode")
@@ -48,7 +48,7 @@ func startReference(t *testing.T, settings ...string) *harness.Broker {
 
 // startBrokerWithoutDisk is startBroker on tmpfs, where the machine has one with room. It is for tests that are not about
 // storage and whose clients give up within seconds: a shared disk stalls for longer.
-func startBrokerWithoutDisk(t *testing.T, settings ...string) *harness.Broker {
+func startBrokerWithoutDisk(t testing.TB, settings ...string) *harness.Broker {
 	t.Helper()
 	const tmpfs, neededBytes = "/dev/shm", 2 << 30
 	var volume syscall.Statfs_t
@@ -62,7 +62,7 @@ func startBrokerWithoutDisk(t *testing.T, settings ...string) *harness.Broker {
 }
 
 // startOne starts kaas, or Apache Kafka as the reference, with its data below a directory.
-func startOne(t *testing.T, directory string, reference bool, flags []string, settings ...string) *harness.Broker {
+func startOne(t testing.TB, directory string, reference bool, flags []string, settings ...string) *harness.Broker {
 	t.Helper()
 	options := harness.Options{
 		Kafka:        reference,
@@ -112,7 +112,7 @@ func endOffsets(t *testing.T, b *harness.Broker, topic string) map[int32]int64 {
 
 // run executes a program to its end and returns its standard output; a
 // program that fails, or takes longer than two minutes, fails the test.
-func run(t *testing.T, stdin []byte, name string, arguments ...string) string {
+func run(t testing.TB, stdin []byte, name string, arguments ...string) string {
 	t.Helper()
 	stdout, stderr, err := try(t, stdin, name, arguments...)
 	if err != nil {
@@ -122,7 +122,7 @@ func run(t *testing.T, stdin []byte, name string, arguments ...string) string {
 }
 
 // try is run for a program that is expected to fail.
-func try(t *testing.T, stdin []byte, name string, arguments ...string) (stdout, stderr string, err error) {
+func try(t testing.TB, stdin []byte, name string, arguments ...string) (stdout, stderr string, err error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(testContext(t), 2*time.Minute)
 	defer cancel()
@@ -145,7 +145,7 @@ func kafkaTool(t *testing.T, stdin []byte, name string, arguments ...string) str
 }
 
 // needProgram fails the test with the words that install a missing program.
-func needProgram(t *testing.T, name, install string) string {
+func needProgram(t testing.TB, name, install string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
 	if err != nil {
@@ -159,14 +159,14 @@ func needKcat(t *testing.T) string {
 	return needProgram(t, "kcat", "apt-get install kcat")
 }
 
-func needJava(t *testing.T) {
+func needJava(t testing.TB) {
 	t.Helper()
 	needProgram(t, "javac", "micromamba install openjdk=25")
 	needProgram(t, "mvn", "apt-get install maven")
 }
 
 // fromRoot turns a path of the repository into one that works from here.
-func fromRoot(t *testing.T, path string) string {
+func fromRoot(t testing.TB, path string) string {
 	t.Helper()
 	absolute, err := filepath.Abs(filepath.Join("..", path))
 	must(t, err)
@@ -175,7 +175,7 @@ func fromRoot(t *testing.T, path string) string {
 
 // eventually polls until check returns nil; the last error fails the test. Polls count,
 // too: a machine that stood still has not waited.
-func eventually(t *testing.T, within time.Duration, check func() error) {
+func eventually(t testing.TB, within time.Duration, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(within)
 	for polls := 0; ; polls++ {

@@ -42,7 +42,7 @@ var javaClasses struct {
 }
 
 // javaClassPath compiles e2e/conformance and returns the class path that runs it.
-func javaClassPath(t *testing.T) string {
+func javaClassPath(t testing.TB) string {
 	t.Helper()
 	needJava(t)
 	c := &javaClasses
@@ -72,7 +72,7 @@ func javaClassPath(t *testing.T) string {
 
 // javaCommand is a program of e2e/conformance, ready to be started. It dies with
 // the tests.
-func javaCommand(t *testing.T, classPath, heap, program string, arguments ...string) *exec.Cmd {
+func javaCommand(t testing.TB, classPath, heap, program string, arguments ...string) *exec.Cmd {
 	t.Helper()
 	command := exec.Command("java", append([]string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", heap,
 		"-Djava.io.tmpdir=" + javaClasses.directory, // a JVM that is killed leaves the native libraries that it has unpacked

@@ -65,7 +65,7 @@ func clientsOfGuide(t *testing.T, libraries []string) map[*runningClient]string 
 	return clients
 }
 
-func switchAddress(t *testing.T, startSource func(*testing.T, ...string) *harness.Broker, goClients string, libraries ...string) {
+func switchAddress(t *testing.T, startSource func(testing.TB, ...string) *harness.Broker, goClients string, libraries ...string) {
 	clients := clientsOfGuide(t, libraries)
 	shared := newSharedAddress(t)
 	atSource, atCopy := freeAddress(t), freeAddress(t)

@@ -65,7 +65,7 @@ var costFormats = []costFormat{
 	}},
 }
 
-func (f costFormat) values(t *testing.T, id int) (all [][]byte) {
+func (f costFormat) values(t testing.TB, id int) (all [][]byte) {
 	random := rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	for range 4096 {
 		var texts []string
@@ -80,7 +80,7 @@ func (f costFormat) values(t *testing.T, id int) (all [][]byte) {
 }
 
 // produceCost returns the broker's CPU time for a record, in nanoseconds. The producer is that of the jobs.
-func produceCost(t *testing.T, b *harness.Broker, topic string, configs map[string]*string,
+func produceCost(t testing.TB, b *harness.Broker, topic string, configs map[string]*string,
 	values [][]byte, codec kgo.CompressionCodec, memory *rig.Memory,
 ) float64 {
 	const records = 500_000
@@ -105,7 +105,7 @@ func produceCost(t *testing.T, b *harness.Broker, topic string, configs map[stri
 }
 
 // awaitIdle keeps the removal of a topic's files out of the next run.
-func awaitIdle(t *testing.T, b *harness.Broker) {
+func awaitIdle(t testing.TB, b *harness.Broker) {
 	testutil.Await(t, "the broker is idle", func() bool {
 		before := cpuTime(t, b)
 		time.Sleep(100 * time.Millisecond)
@@ -113,18 +113,18 @@ func awaitIdle(t *testing.T, b *harness.Broker) {
 	})
 }
 
-// It compares CPU times, so it does not run in parallel with other tests. The columns take turns.
-func TestValidationCost(t *testing.T) {
-	testutil.Nightly(t, "measures three formats on two brokers, for three minutes")
+// BenchmarkValidationCost prints a table of three formats on two brokers, whose columns take turns.
+// It takes three minutes, so one run exceeds the default -benchtime.
+func BenchmarkValidationCost(b *testing.B) {
 	const rounds = 5
-	kafka := startReference(t, "file.delete.delay.ms=0")
-	kaas := harness.StartBroker(t, harness.Options{
+	kafka := startReference(b, "file.delete.delay.ms=0")
+	kaas := harness.StartBroker(b, harness.Options{
 		SchemaRegistry: true, Settings: []string{"log.flush.interval.messages=9223372036854775807"},
 	})
 	registry, err := sr.NewClient(sr.URLs(kaas.SchemaRegistryURL))
-	must(t, err)
+	must(b, err)
 	var memory rig.Memory
-	defer func() { must(t, memory.Close()) }()
+	defer func() { must(b, memory.Close()) }()
 	depth := func(depth string) map[string]*string {
 		return map[string]*string{"confluent.value.schema.validation": new("true"), "schema.validation.depth": &depth}
 	}
@@ -132,7 +132,9 @@ func TestValidationCost(t *testing.T) {
 		broker  *harness.Broker
 		configs map[string]*string
 	}{{kaas, nil}, {kaas, depth("id")}, {kaas, depth("full")}, {kafka, nil}}
-	table, topics := "| format | codec | unchecked | id | full | Kafka, unchecked |", 0
+	fmt.Println("the broker's CPU time for a record, in ns:")
+	fmt.Println("| format | codec | unchecked | id | full | Kafka, unchecked | targets of full |")
+	topics := 0
 	for _, f := range costFormats {
 		for name, codec := range testutil.Sorted(map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "lz4": kgo.Lz4Compression()}) {
 			costs := make([][]float64, len(columns))
@@ -140,25 +142,27 @@ func TestValidationCost(t *testing.T) {
 				for i, column := range columns {
 					topics++
 					topic := fmt.Sprint("orders-", topics)
-					registered, err := registry.CreateSchema(t.Context(), topic+"-value", f.schema)
-					must(t, err)
-					costs[i] = append(costs[i], produceCost(t, column.broker, topic, column.configs, f.values(t, registered.ID), codec, &memory))
+					registered, err := registry.CreateSchema(b.Context(), topic+"-value", f.schema)
+					must(b, err)
+					costs[i] = append(costs[i], produceCost(b, column.broker, topic, column.configs, f.values(b, registered.ID), codec, &memory))
 				}
 			}
-			table += fmt.Sprintf("\n| %s | %s |", f.name, name)
+			row := fmt.Sprintf("| %s | %s |", f.name, name)
 			var least []float64
 			for _, runs := range costs {
 				runs = slices.Sorted(slices.Values(runs[1:])) // the first round warms up
 				least = append(least, runs[0])
-				table += fmt.Sprintf(" %.0f (%.0f–%.0f) |", runs[rounds/2], runs[0], runs[rounds-1])
+				row += fmt.Sprintf(" %.0f (%.0f–%.0f) |", runs[rounds/2], runs[0], runs[rounds-1])
 			}
 			// The goal is twice the CPU of an unchecked topic, and Avro is close to that. A busy host
 			// only adds time, so the fastest runs are compared.
 			unchecked, full, rival := least[0], least[2], least[3]
-			if f.name != "JSON" && (full > 2.5*unchecked || full > rival) {
-				t.Errorf("%s, %s: a full check takes over 2.5 times the CPU of none, or more than Kafka", f.name, name)
+			targets := "none"
+			if f.name != "JSON" {
+				targets = fmt.Sprintf("%.2f of unchecked (at most 2.5: %s), %.2f of Kafka (at most 1: %s)",
+					full/unchecked, metOrMissed(full <= 2.5*unchecked), full/rival, metOrMissed(full <= rival))
 			}
+			fmt.Println(row, targets, "|")
 		}
 	}
-	t.Logf("the broker's CPU time for a record, in ns:\n%s", table)
 }

@@ -224,7 +224,7 @@ func librdkafkaProperties(l clientLogin) map[string]string {
 }
 
 // installedClients is the directory with confluent-kafka and kafkajs.
-func installedClients(t *testing.T) string {
+func installedClients(t testing.TB) string {
 	return strings.TrimSpace(run(t, nil, fromRoot(t, "e2e/clients/fetch")))
 }
 

@@ -84,7 +84,7 @@ func (w *Tail) String() string {
 }
 
 // Must fails the test for an error.
-func Must(t *testing.T, err error) {
+func Must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
