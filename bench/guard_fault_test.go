@@ -4,7 +4,6 @@ package bench
 
 import (
 	"cmp"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -13,15 +12,14 @@ import (
 )
 
 // TestGuardCatches compares the broker with a build that has the tag guardtest, and so the fault
-// that KAAS_GUARD_FAULT names. Each fault must fail its own rows, among those that CI gates on.
+// that KAAS_GUARD_FAULT names. Each fault must fail its own rows, among those of --steady-only.
 // Not parallel: the fault goes by the environment.
 func TestGuardCatches(t *testing.T) {
 	dir := t.TempDir()
 	build := func(name, tags, flags string) string {
 		path := filepath.Join(dir, name)
-		// The Makefile's flags, so that only the packages that depend on guardtest are compiled again.
-		command := exec.Command("go", "build", "-trimpath", "-pgo=../profiles/default.pgo", "-tags", tags, "-ldflags", flags, "-o", path, "../cmd/kaas")
-		command.Env = append(os.Environ(), "CGO_ENABLED=0")
+		// With make's GOFLAGS, only the packages that depend on guardtest are compiled again.
+		command := exec.Command("go", "build", "-tags", tags, "-ldflags", flags, "-o", path, "../cmd/kaas")
 		if out, err := command.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
