@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"regexp"
 	"strings"
+	"syscall"
 	"time"
 
+	"kaas/bench/generator"
 	"kaas/bench/goals"
 )
 
@@ -37,6 +40,7 @@ type guardOptions struct {
 // gate measures some rows.
 type gate struct {
 	name    string
+	usual   time.Duration // of one call of measure
 	measure func(guardOptions) ([]guardRow, error)
 }
 
@@ -46,13 +50,13 @@ const (
 )
 
 var gates = []gate{
-	{"size", sizeGate},
-	{"memory", memoryGate},
-	{"allocations", allocationGate},
-	{"syscalls", syscallGate},
-	{instructionGateName, instructionGate},
-	{timeGateName, timeGate},
-	{shareGateName, shareGate},
+	{"size", 0, sizeGate},
+	{"memory", 2 * time.Second, memoryGate},
+	{"allocations", 3 * time.Second, allocationGate},
+	{"syscalls", 6 * time.Second, syscallGate},
+	{instructionGateName, 20 * time.Second, instructionGate},
+	{timeGateName, 10 * time.Second, timeGate},
+	{shareGateName, shareRunTime, shareGate},
 }
 
 // chosenGates checks the options and returns the gates that --only names.
@@ -81,22 +85,55 @@ func (o guardOptions) chosenGates() (chosen []gate, err error) {
 	return chosen, nil
 }
 
-func measureGates(o guardOptions, out io.Writer) (rows []guardRow, err error) {
+// untilSignal calls measure with a temporary directory of its own. SIGINT and SIGTERM end the
+// options' context and kill their children.
+func (o guardOptions) untilSignal(ctx context.Context, measure func(guardOptions) error) (err error) {
+	ctx, stop := generator.UntilSignal(ctx)
+	defer stop()
+	// make passes on a SIGTERM that its whole process group got. The copy must not end the cleanup.
+	repeated := make(chan os.Signal, 1)
+	signal.Notify(repeated, syscall.SIGTERM)
+	defer signal.Stop(repeated)
+	o.ctx = ctx
+	o.Children = new(children)
+	context.AfterFunc(ctx, o.Children.killAll)
+	if o.DataParent, err = os.MkdirTemp(o.DataParent, "kaas-bench-guard-"); err != nil {
+		return fmt.Errorf("--data: %w", err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(o.DataParent)) }()
+	return measure(o)
+}
+
+// measureGates prints the rows of each gate against the baseline. With an error, it returns those
+// of the finished gates.
+func measureGates(ctx context.Context, o guardOptions, baseline []guardRow, out io.Writer) (
+	rows []guardRow, err error,
+) {
 	chosen, err := o.chosenGates()
 	if err != nil {
 		return nil, err
 	}
-	var failures []error
-	for _, g := range chosen {
-		begin := time.Now()
-		measured, err := g.measure(o)
-		if err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w", g.name, err))
+	err = o.untilSignal(ctx, func(o guardOptions) error {
+		progress := newGuardProgress(o.ctx, out)
+		for _, g := range chosen {
+			progress.plan(g.name, g.usual, 1)
 		}
-		rows = append(rows, measured...)
-		fmt.Fprintf(out, "measured %s in %.1f s\n", g.name, time.Since(begin).Seconds())
-	}
-	return rows, errors.Join(failures...)
+		progress.announce()
+		for _, g := range chosen {
+			var measured []guardRow
+			err := progress.step(g.name, func() (err error) {
+				measured, err = g.measure(o)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			writeCountTable(out, judgeCounts(measured, baseline))
+			rows = append(rows, measured...)
+		}
+		return nil
+	})
+	return rows, err
 }
 
 // checkAll measures, compares and fails when a row is worse.
@@ -112,16 +149,17 @@ func checkAll(ctx context.Context, o guardOptions, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	rows, err := measureGates(o, out)
-	if err != nil {
-		return err
-	}
 	r, err := newRow(o.DataParent)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(out, "now: "+r.about())
-	if worse := writeCountTable(out, judgeCounts(rows, base)); len(worse) > 0 {
+	rows, err := measureGates(ctx, o, base, out)
+	worse := guardResult{counts: rows, baseCounts: base}.print(out)
+	if err != nil {
+		return err
+	}
+	if len(worse) > 0 {
 		return fmt.Errorf("%d rows are worse at %s than their baseline:\n  %s\nif that is meant: kaas bench baseline --reason '…'", len(worse), r.Commit, strings.Join(worse, "\n  "))
 	}
 	fmt.Fprintln(out, "no row is worse than its baseline")
@@ -140,9 +178,13 @@ func saveBaseline(ctx context.Context, o guardOptions, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	rows, err := measureGates(o, out)
-	if err != nil {
+	old, err := goals.ReadLines[guardRow](o.Baseline)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
+	}
+	rows, err := measureGates(ctx, o, old, out)
+	if err != nil {
+		return fmt.Errorf("%w\nnothing was written to %s", err, o.Baseline)
 	}
 	for i := range rows {
 		rows[i].Commit, rows[i].Time, rows[i].Go, rows[i].Reason = r.Commit, r.Time, r.Host.Go, o.Reason
@@ -153,11 +195,7 @@ func saveBaseline(ctx context.Context, o guardOptions, out io.Writer) error {
 			rows[i].Value = rows[i].Typical
 		}
 	}
-	old, err := goals.ReadLines[guardRow](o.Baseline)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	writeCountTable(out, judgeCounts(rows, old))
+	guardResult{counts: rows, baseCounts: old}.print(out)
 	if err := writeBaseline(o.Baseline, rows); err != nil {
 		return err
 	}

@@ -61,10 +61,11 @@ func acceptRegressions(ctx context.Context, o guardOptions, out io.Writer) error
 		return err
 	}
 	result, err := measureAgainstBase(ctx, o, accepted, out)
+	worse := result.print(out)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w\nnothing was written to %s", err, o.Accepted)
 	}
-	if worse := result.print(out); len(worse) == 0 {
+	if len(worse) == 0 {
 		fmt.Fprintf(out, "no row is worse than at %s, so there is nothing to accept\n", o.BaseName)
 		return nil
 	}

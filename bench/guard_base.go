@@ -7,11 +7,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
-	"kaas/bench/generator"
 	"kaas/internal/parallel"
 )
 
@@ -36,10 +34,11 @@ func checkAgainstBase(ctx context.Context, o guardOptions, out io.Writer) error 
 		fmt.Fprintf(out, "accepted against %s: %s, %+.3g %s: %q\n", r.Commit, r.Row, r.Value, r.Unit, r.Reason)
 	}
 	result, err := measureAgainstBase(ctx, o, accepted, out)
+	worse := result.print(out)
 	if err != nil {
 		return err
 	}
-	if worse := result.print(out); len(worse) > 0 {
+	if len(worse) > 0 {
 		return fmt.Errorf("these rows are worse than at %s:\n  %s\n"+
 			"if that is meant, and no ceiling: make bench-baseline REASON='…', with the same BASE",
 			o.BaseName, strings.Join(worse, "\n  "))
@@ -50,6 +49,9 @@ func checkAgainstBase(ctx context.Context, o guardOptions, out io.Writer) error 
 
 // print writes the tables and returns a sentence for each row that fails.
 func (r guardResult) print(out io.Writer) (worse []string) {
+	if len(r.counts)+len(r.timed) > 0 {
+		fmt.Fprintln(out, "=== all rows")
+	}
 	if len(r.counts) > 0 {
 		worse = writeCountTable(out, judgeCounts(r.counts, r.baseCounts))
 	}
@@ -59,52 +61,63 @@ func (r guardResult) print(out io.Writer) (worse []string) {
 	return worse
 }
 
+// measureAgainstBase prints each row when it is known. With an error, it returns the rows so far.
 func measureAgainstBase(ctx context.Context, o guardOptions, accepted acceptedRows, out io.Writer) (
 	result guardResult, err error,
 ) {
-	deadline := time.Now().Add(guardTime)
 	chosen, err := o.chosenGates()
 	if err != nil {
 		return result, err
 	}
-	ctx, stop := generator.UntilSignal(ctx)
-	defer stop()
-	o.ctx = ctx
-	o.Children = new(children)
-	context.AfterFunc(ctx, o.Children.killAll)
-	if o.DataParent, err = os.MkdirTemp(o.DataParent, "kaas-bench-guard-"); err != nil {
-		return result, fmt.Errorf("--data: %w", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(o.DataParent)) }()
-	base := o
-	base.Broker, base.Instrumented = o.Base, o.BaseInstrumented
-	if err := errors.Join(base.copyBroker("base"), o.copyBroker("broker")); err != nil {
-		return result, err
-	}
-	r, err := newRow(o.DataParent)
-	if err != nil {
-		return result, err
-	}
-	fmt.Fprintf(out, "base: %s\nnow: %s\n", o.BaseName, r.about())
+	err = o.untilSignal(ctx, func(now guardOptions) (err error) {
+		c := guardComparison{result: &result, base: now, now: now, accepted: accepted,
+			progress: newGuardProgress(now.ctx, out)}
+		defer func() { err = errors.Join(err, c.disk.close()) }()
+		c.base.Broker, c.base.Instrumented = o.Base, o.BaseInstrumented
+		if err := errors.Join(c.base.copyBroker("base"), c.now.copyBroker("broker")); err != nil {
+			return err
+		}
+		r, err := newRow(now.DataParent)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "base: %s\nnow: %s\n", o.BaseName, r.about())
+		return c.run(chosen)
+	})
+	return result, err
+}
+
+// guardComparison is one run against a base. All its stages are planned before the first one
+// starts, so that the number of steps is known.
+type guardComparison struct {
+	base, now guardOptions
+	accepted  acceptedRows
+	progress  *guardProgress
+	disk      cloudVolume
+	stages    []func() error
+	result    *guardResult
+}
+
+func (c *guardComparison) run(chosen []gate) error {
 	for _, g := range chosen {
-		begin := time.Now()
 		switch g.name {
 		case timeGateName:
-			err = result.measureTimed(base, o, accepted, deadline, out)
+			if err := c.planTimed(); err != nil {
+				return err
+			}
 		case shareGateName:
-			err = result.measureShare(base, o, accepted)
+			c.planShare()
 		default:
-			err = result.measureCounts(base, o, accepted, g)
+			c.planCounts(g)
 		}
-		if ctx.Err() != nil {
-			return result, errors.New("interrupted")
-		}
-		if err != nil {
-			return result, fmt.Errorf("%s: %w", g.name, err)
-		}
-		fmt.Fprintf(out, "measured %s in %.1f s\n", g.name, time.Since(begin).Seconds())
 	}
-	return result, nil
+	c.progress.announce()
+	for _, stage := range c.stages {
+		if err := stage(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // copyBroker replaces the binary that the flag named by a new copy. A process's resident memory
@@ -118,53 +131,70 @@ func (o *guardOptions) copyBroker(flag string) error {
 	return os.WriteFile(o.Broker, program, 0o700)
 }
 
-func (r *guardResult) measureCounts(base, now guardOptions, accepted acceptedRows, g gate) error {
-	sides := []guardOptions{base, now}
+func (c *guardComparison) planCounts(g gate) {
+	sides := []guardOptions{c.base, c.now}
 	atOnce := 1
 	if g.name == instructionGateName {
 		atOnce = len(sides) // valgrind is slow, and uses one core
 	}
-	var rows [2][]guardRow
-	failures := parallel.Map(len(sides), atOnce, func(side int) (err error) {
-		rows[side], err = g.measure(sides[side])
-		return naming(guardSideNames[side], err)
+	c.progress.plan(g.name, g.usual*time.Duration(len(sides)/atOnce), 1)
+	c.stages = append(c.stages, func() error {
+		var rows [2][]guardRow
+		err := c.progress.step(g.name, func() error {
+			return errors.Join(parallel.Map(len(sides), atOnce, func(side int) (err error) {
+				rows[side], err = g.measure(sides[side])
+				return naming(guardSideNames[side], err)
+			})...)
+		})
+		if err != nil {
+			return err
+		}
+		base, now := rows[0], rows[1]
+		for i := range base {
+			base[i].Commit = c.now.BaseName
+		}
+		for i := range now {
+			now[i].Absolute += c.accepted.increase(now[i].Row)
+		}
+		c.result.baseCounts = append(c.result.baseCounts, base...)
+		c.result.counts = append(c.result.counts, now...)
+		writeCountTable(c.progress.out, judgeCounts(now, base))
+		return nil
 	})
-	for _, row := range rows[0] {
-		row.Commit = now.BaseName
-		r.baseCounts = append(r.baseCounts, row)
-	}
-	for _, row := range rows[1] {
-		row.Absolute += accepted.increase(row.Row)
-		r.counts = append(r.counts, row)
-	}
-	return errors.Join(failures...)
 }
 
-func (r *guardResult) measureTimed(base, now guardOptions, accepted acceptedRows, deadline time.Time, out io.Writer) (err error) {
-	_, text, _ := strings.Cut(now.Only, "/")
-	var disk cloudVolume
-	defer func() { err = errors.Join(err, disk.close()) }()
-	loads := cloudGuardLoads(text, &disk, base, now)
-	deadline = deadline.Add(time.Duration(len(loads)) * cloudGuardTime)
+func (c *guardComparison) planTimed() error {
+	_, text, _ := strings.Cut(c.now.Only, "/")
+	loads := cloudGuardLoads(text, &c.disk, c.base, c.now)
+	deadline := c.progress.began.Add(guardTime + time.Duration(len(loads))*cloudGuardTime)
 	for _, l := range guardLoads {
 		if strings.Contains(l.name, text) {
-			loads = append(loads, l.against(base, now))
+			loads = append(loads, l.against(c.base, c.now))
 		}
 	}
-	loads = append(loads, linkGuardLoads(text, base, now, out)...)
-	jobs := jobsGuardLoads(text, base, now)
+	loads = append(loads, linkGuardLoads(text, c.base, c.now, c.progress.out)...)
+	jobs := jobsGuardLoads(text, c.base, c.now)
 	if len(loads)+len(jobs) == 0 {
 		return fmt.Errorf("--only: no load has %q in its name; try paced, saturated, link, jobs or cloud", text)
 	}
-	for _, load := range slices.Concat(loads, jobs) {
-		r.timed = append(r.timed, load.Rows...)
-	}
-	for _, row := range r.timed {
-		row.Limit *= 1 + accepted.increase(row.Name)
-	}
-	if err := measurePairs(loads, now.Rounds, deadline); err != nil {
-		return err
-	}
+	c.planPairs(loads, c.now.Rounds, func() time.Time { return deadline })
 	// One round finds the suspects among the many jobs, and only those get more.
-	return measurePairs(jobs, 1, time.Now().Add(2*time.Minute))
+	c.planPairs(jobs, 1, func() time.Time { return time.Now().Add(2 * time.Minute) })
+	return nil
+}
+
+// planPairs adds a stage for loads that take turns. It calls deadline when that stage starts.
+func (c *guardComparison) planPairs(loads []timedLoad, rounds int, deadline func() time.Time) {
+	var rows []*timedRow
+	for _, load := range loads {
+		c.progress.plan(load.Name, load.Usual, rounds)
+		rows = append(rows, load.Rows...)
+	}
+	for _, row := range rows {
+		row.Limit *= 1 + c.accepted.increase(row.Name)
+	}
+	c.stages = append(c.stages, func() error {
+		c.result.timed = append(c.result.timed, rows...)
+		return measurePairs(loads, rounds, deadline(), c.progress)
+	})
 }

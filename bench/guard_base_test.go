@@ -64,7 +64,9 @@ func TestAcceptedRegressionHoldsAgainstItsBaseOnly(t *testing.T) {
 		calls := gate{measure: func(side guardOptions) ([]guardRow, error) {
 			return []guardRow{{Row: "calls", Value: values[side.Broker], Absolute: 0.1}}, nil
 		}}
-		testutil.Must(t, result.measureCounts(guardOptions{}, o, accepted, calls))
+		c := guardComparison{now: o, accepted: accepted, result: &result,
+			progress: newGuardProgress(t.Context(), io.Discard)}
+		testutil.Must(t, c.run([]gate{calls}))
 		return result
 	}
 	rows, err := measure(2, 3).regressions()

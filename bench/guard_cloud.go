@@ -40,7 +40,7 @@ func cloudGuardLoad(name string, load clientLoad, disk *cloudVolume, base, now g
 		{Name: rowName(goals.DeviceBytes), Unit: "B/B", Limit: 1.1, Gated: true},
 	}
 	run := onCloud(comparing(nil, onKaas("kaas", load.latency)))
-	return pairedLoad(name, rows, base, now, func(o options) ([]float64, error) {
+	paired := pairedLoad(name, rows, base, now, func(o options) ([]float64, error) {
 		o.cloud = disk
 		o.Volume = volumeOptions{Disk: clouddisk.Baseline(), LoadTime: cloudGuardLength, Runs: 1}
 		o.Volume.Disk.Megabytes = cloudGuardMegabytes
@@ -55,4 +55,6 @@ func cloudGuardLoad(name string, load clientLoad, disk *cloudVolume, base, now g
 		}
 		return values, err
 	})
+	paired.Usual = runsPerRound * cloudGuardLength * 3 / 2 // with the start and the end of each run
+	return paired
 }

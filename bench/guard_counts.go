@@ -122,7 +122,7 @@ func grownParts(now, base map[string]float64) string {
 func writeCountTable(out io.Writer, verdicts []countVerdict) (worse []string) {
 	fmt.Fprintf(out, "%-52s %12s %12s %12s  %-20s %s\n", "row", "now", "baseline", "at most", "unit", "baseline's commit")
 	for _, v := range verdicts {
-		mark, base, most := "", "none", "none"
+		mark, base, most := "  ok", "none", "none"
 		if v.known {
 			base, most = fmt.Sprintf("%.5g", v.base.Value), fmt.Sprintf("%.5g", v.now.limit(v.base.Value))
 		}

@@ -31,7 +31,7 @@ func linkGuardLoads(text string, base, now guardOptions, out io.Writer) []timedL
 		Limit: linkGuardLimit, HigherIsBetter: true, Gated: true}}
 	if err := withLink(0, func(*delaylink.Link) error { return nil }); errors.Is(err, delaylink.ErrUnavailable) {
 		fmt.Fprintf(out, "the %s is not measured: %v\n", linkGuardName, err)
-		return []timedLoad{{Rows: rows, Round: func() error { return nil }}}
+		return []timedLoad{{Name: linkGuardName, Rows: rows, Round: func() error { return nil }}}
 	}
 	return []timedLoad{pairedLoad(linkGuardName, rows, base, now, func(o options) (rates []float64, err error) {
 		err = withLink(linkGuardRoundTrip, func(link *delaylink.Link) error {

@@ -1,8 +1,9 @@
 package bench
 
 import (
+	"cmp"
+	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -133,10 +134,11 @@ func pairedLoad(name string, rows []*timedRow, base, now guardOptions,
 		err := turns(1, len(sides), func(side int) error {
 			run, err := measure(sides[side].options)
 			runs[side] = append(runs[side], run)
-			return naming(guardSideNames[side], err)
+			// A run that a signal cut short may have no error, and must not become a pair.
+			return naming(guardSideNames[side], cmp.Or(err, now.ctx.Err()))
 		})
 		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+			return err
 		}
 		for pair := range runs[0] {
 			for i, row := range rows {
@@ -145,7 +147,7 @@ func pairedLoad(name string, rows []*timedRow, base, now guardOptions,
 		}
 		return nil
 	}
-	return timedLoad{Rows: rows, Round: round}
+	return timedLoad{Name: name, Usual: runsPerRound * guardPacedLength, Rows: rows, Round: round}
 }
 
 // run measures the load on a new broker. Two processes of one binary differ by a few percent, and
@@ -175,7 +177,7 @@ func (l guardLoad) run(o options) (run guardRun, err error) {
 	if err := s.driver.CreateTopic(configs); err != nil {
 		return run, s.explain(err)
 	}
-	send := l.sender(s)
+	send := l.sender(o.ctx, s)
 	if _, err := send(guardWarmUp); err != nil {
 		return run, s.explain(err)
 	}
@@ -199,11 +201,11 @@ func (l guardLoad) run(o options) (run guardRun, err error) {
 }
 
 // sender returns a function that sends a share of one run.
-func (l guardLoad) sender(s *subject) func(share float64) (guardRun, error) {
+func (l guardLoad) sender(ctx context.Context, s *subject) func(share float64) (guardRun, error) {
 	d := s.driver
 	if l.commits > 0 {
 		return func(share float64) (guardRun, error) {
-			return l.sendTransactions(s, int(share*float64(l.commits)))
+			return l.sendTransactions(ctx, s, int(share*float64(l.commits)))
 		}
 	}
 	if l.rate == 0 {

@@ -28,6 +28,7 @@ type timedRow struct {
 	Gated bool
 
 	base, now, ratios []float64
+	decided           bool // the row has all its pairs
 }
 
 // timedVerdict is what the pairs of a row show.
@@ -100,13 +101,16 @@ func (r *timedRow) Fails() bool { return r.Gated && r.Verdict() == aboveLimit }
 func writeTimedTable(out io.Writer, rows []*timedRow) (failures []string) {
 	fmt.Fprintf(out, "%-62s %9s %9s %-6s %6s %13s %6s %5s\n",
 		"row (a ratio above 1 is worse)", "now", "base", "unit", "ratio", "range", "limit", "pairs")
-	marks := map[timedVerdict]string{withinSpread: "  within the spread", aboveLimit: "  WORSE"}
+	marks := map[timedVerdict]string{withinLimit: "  ok", withinSpread: "  within the spread", aboveLimit: "  WORSE"}
 	for _, r := range rows {
 		if r.Verdict() == noPairs {
 			fmt.Fprintf(out, "%-62s not measured\n", r.Name)
 			continue
 		}
 		mark := marks[r.Verdict()]
+		if !r.decided {
+			mark = "  undecided"
+		}
 		if !r.Gated {
 			mark += "  (not gated)"
 		}

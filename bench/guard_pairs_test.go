@@ -1,7 +1,9 @@
 package bench
 
 import (
+	"context"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -49,8 +51,12 @@ func TestOnlyLessThroughputIsWorse(t *testing.T) {
 func TestTableFailsOnlyGatedRows(t *testing.T) {
 	printed := rowOf(10, 0)
 	printed.Gated = false
+	rows := []*timedRow{rowOf(10, 0), printed, rowOf(4, 2), rowOf(0, 0)}
+	for _, r := range rows {
+		r.decided = true
+	}
 	var out strings.Builder
-	failures := writeTimedTable(&out, []*timedRow{rowOf(10, 0), printed, rowOf(4, 2), rowOf(0, 0)})
+	failures := writeTimedTable(&out, rows)
 	if len(failures) != 1 || !strings.HasPrefix(failures[0], "ack p99: 2 ms against 1; 10 of 10") {
 		t.Errorf("failures: %q", failures)
 	}
@@ -62,19 +68,30 @@ func TestTableFailsOnlyGatedRows(t *testing.T) {
 }
 
 // loadOf measures the two ratios in each round.
-func loadOf(first, second float64) timedLoad {
+func loadOf(name string, first, second float64) timedLoad {
 	r := rowOf(0, 0)
-	return timedLoad{Rows: []*timedRow{r}, Round: func() error {
+	r.Name = "row of " + name
+	return timedLoad{Name: name, Rows: []*timedRow{r}, Round: func() error {
 		r.Add(1, first)
 		r.Add(1, second)
 		return nil
 	}}
 }
 
+// measureLoads runs the loads as one stage of the guard.
+func measureLoads(ctx context.Context, out io.Writer, rounds int, left time.Duration, loads ...timedLoad) (
+	result guardResult, err error,
+) {
+	c := guardComparison{result: &result, progress: newGuardProgress(ctx, out)}
+	c.planPairs(loads, rounds, func() time.Time { return time.Now().Add(left) })
+	err = c.run(nil)
+	return result, err
+}
+
 func TestFurtherRoundsGoToUnclearLoads(t *testing.T) {
 	for left, want := range map[time.Duration][]int{time.Hour: {6, 10, 24}, -1: {6, 10, 6}} {
-		loads := []timedLoad{loadOf(1, 1), loadOf(2, 2), loadOf(1, 2)}
-		if err := measurePairs(loads, 3, time.Now().Add(left)); err != nil {
+		loads := []timedLoad{loadOf("same", 1, 1), loadOf("worse", 2, 2), loadOf("unclear", 1, 2)}
+		if _, err := measureLoads(t.Context(), io.Discard, 3, left, loads...); err != nil {
 			t.Fatal(err)
 		}
 		for i, load := range loads {
@@ -88,7 +105,7 @@ func TestFurtherRoundsGoToUnclearLoads(t *testing.T) {
 func TestFailedRoundEndsTheMeasurement(t *testing.T) {
 	failure := errors.New("the broker ended")
 	loads := []timedLoad{{Round: func() error { return failure }}}
-	if err := measurePairs(loads, 1, time.Now()); !errors.Is(err, failure) {
+	if _, err := measureLoads(t.Context(), io.Discard, 1, 0, loads...); !errors.Is(err, failure) {
 		t.Errorf("got %v", err)
 	}
 }

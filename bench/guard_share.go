@@ -15,6 +15,7 @@ const (
 	shareRowName   = goals.LargestShare + ", 100 B"
 	shareLimit     = 1.3
 	shareTraceTime = 3 * time.Second
+	shareRunTime   = shareTraceTime + 2*time.Second // roughly, with the start of the broker
 	shareRounds    = 2
 	// shareExtraTime is for further rounds while the row is unclear.
 	shareExtraTime = 90 * time.Second
@@ -30,17 +31,18 @@ func largestShare(o options) (percent float64, err error) {
 	return percent, err
 }
 
-func (r *guardResult) measureShare(base, now guardOptions, accepted acceptedRows) error {
-	row := &timedRow{Name: shareRowName, Unit: "%", Gated: true, Limit: shareLimit * (1 + accepted.increase(shareRowName))}
-	r.timed = append(r.timed, row)
-	load := pairedLoad(shareGateName, []*timedRow{row}, base, now, func(o options) ([]float64, error) {
+func (c *guardComparison) planShare() {
+	row := &timedRow{Name: shareRowName, Unit: "%", Gated: true, Limit: shareLimit}
+	load := pairedLoad(shareGateName, []*timedRow{row}, c.base, c.now, func(o options) ([]float64, error) {
 		percent, err := largestShare(o)
 		if errors.Is(err, errFewSamples) { // other work took the CPUs, so the pair is left out
 			return []float64{0}, nil
 		}
 		return []float64{percent}, err
 	})
-	return measurePairs([]timedLoad{load}, min(now.Rounds, shareRounds), time.Now().Add(shareExtraTime))
+	load.Usual = runsPerRound * shareRunTime
+	c.planPairs([]timedLoad{load}, min(c.now.Rounds, shareRounds),
+		func() time.Time { return time.Now().Add(shareExtraTime) })
 }
 
 // shareGate is for a comparison with a file, where the tolerance has to cover that factor.

@@ -12,14 +12,14 @@ import (
 
 // sendTransactions commits transactions one after another. Each has one record for every partition,
 // so its Produce waits for the coordinator. A latency lasts from the first record to the commit.
-func (l guardLoad) sendTransactions(s *subject, count int) (run guardRun, err error) {
+func (l guardLoad) sendTransactions(ctx context.Context, s *subject, count int) (run guardRun, err error) {
 	client, err := impatientClient(s.address, kgo.TransactionalID("guard"),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		return run, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), driver.Patience)
+	ctx, cancel := context.WithTimeout(ctx, driver.Patience)
 	defer cancel()
 	value := make([]byte, l.batchBytes)
 	for range count {
