@@ -1,10 +1,12 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -53,6 +55,10 @@ func tryCallAs(s *Server, clientID string, request kmsg.Request) (kmsg.Response,
 		headerBytes++
 	}
 	return response, response.ReadFrom(body[headerBytes:])
+}
+
+func isClosedByPeer(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // setQuota takes an entity such as "user=alice client-id", where a type without a name is the
@@ -114,14 +120,22 @@ func TestIPQuotaDelaysConnections(t *testing.T) {
 			t.Parallel()
 			s := startQuotaServer(t, t.TempDir())
 			setQuota(t, s, entity, "connection_creation_rate", 1)
-			// A connection over the quota is closed, or served after a delay.
-			for range 50 {
-				begun := time.Now()
-				if _, err := tryCallAs(s, "app", &kmsg.ApiVersionsRequest{}); err != nil || time.Since(begun) > 500*time.Millisecond {
-					return
+			// The quota refuses one of these, unless they take nearly a second each.
+			began := time.Now()
+			var err error
+			served := 0
+			for ; served < 100; served++ {
+				if _, err = tryCallAs(s, "app", &kmsg.ApiVersionsRequest{}); err != nil {
+					break
 				}
 			}
-			t.Error("50 connections were accepted at once")
+			if refused := s.network.Stats().RefusedByRate; served == 0 || refused != 1 || !isClosedByPeer(err) {
+				t.Fatalf("%d connections were served and %d refused for their rate: %v", served, refused, err)
+			}
+			// The close is delayed until the quota has room for one more than its burst.
+			if took := time.Since(began); took < time.Second {
+				t.Errorf("the refused connection was closed after %v", took)
+			}
 		})
 	}
 }
