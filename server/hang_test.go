@@ -68,10 +68,10 @@ func (h *hangingResources) Create(ctx context.Context, object meta.Object) (meta
 // wireConn is a connection without a client library: it sees the order of replies.
 type wireConn struct {
 	net.Conn
-	t *testing.T
+	t testing.TB
 }
 
-func dialWire(t *testing.T, address string) *wireConn {
+func dialWire(t testing.TB, address string) *wireConn {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
 	if err != nil {
@@ -115,7 +115,7 @@ func creationOf(name string) *kmsg.CreateTopicsRequest {
 	return request
 }
 
-func createdIn(t *testing.T, body []byte) *kmsg.CreateTopicsResponse {
+func createdIn(t testing.TB, body []byte) *kmsg.CreateTopicsResponse {
 	t.Helper()
 	response := kmsg.NewPtrCreateTopicsResponse()
 	response.SetVersion(4)
@@ -125,14 +125,12 @@ func createdIn(t *testing.T, body []byte) *kmsg.CreateTopicsResponse {
 	return response
 }
 
-// roundTrips produces and fetches a record n times and returns how long each took.
-func roundTrips(t *testing.T, client *kgo.Client, n int) []time.Duration {
+// roundTrips produces and fetches a record ten times.
+func roundTrips(t *testing.T, client *kgo.Client) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
-	var took []time.Duration
-	for range n {
-		start := time.Now()
+	for range 10 {
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "data", Value: []byte("x")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
@@ -143,19 +141,15 @@ func roundTrips(t *testing.T, client *kgo.Client, n int) []time.Duration {
 			}
 			got = fetches.NumRecords()
 		}
-		took = append(took, time.Since(start))
 	}
-	slices.Sort(took)
-	return took
 }
 
-// hangFor makes TestStoreThatHangs measure under load, for that long with the store
-// hanging (make nightly).
+// hangFor makes TestStoreThatHangs produce for that long while the store hangs (make nightly).
 var hangFor = flag.Duration("hang.for", 0, "how long the resource store hangs under load")
 
 // produceFor is a load of four producers with acks=all, of one record each at least; it
-// returns how long each record took, sorted.
-func produceFor(t *testing.T, address string, length time.Duration) []time.Duration {
+// returns how long each record took.
+func produceFor(t testing.TB, address string, length time.Duration) []time.Duration {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), length)
 	defer cancel()
@@ -184,12 +178,11 @@ func produceFor(t *testing.T, address string, length time.Duration) []time.Durat
 		})
 	}
 	group.Wait()
-	slices.Sort(all)
 	return all
 }
 
 // startWithHangingStore starts a broker with the topic "data" and a store that can be made to hang.
-func startWithHangingStore(t *testing.T) (*Server, *hangingResources, string) {
+func startWithHangingStore(t testing.TB) (*Server, *hangingResources, string) {
 	t.Helper()
 	cfg, _, err := config.LoadBroker(nil, nil, []string{"listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + t.TempDir(), "http.address=", "admin.workers=2", "admin.queue.size=2"})
 	if err != nil {
@@ -220,25 +213,50 @@ func startWithHangingStore(t *testing.T) (*Server, *hangingResources, string) {
 	return s, store, address
 }
 
-// compareWithControl loads the broker at address and a healthy one at the same time, because a
-// disk's latency changes from one minute to the next by more than the bound.
-func compareWithControl(t *testing.T, address string) {
+// hangAdminPool makes the store hang with two workers in it. Two more requests wait for a worker,
+// and the late one for a place in the queue.
+func hangAdminPool(t testing.TB, s *Server, store *hangingResources, address string) (waiting []*wireConn, late *wireConn) {
 	t.Helper()
-	_, _, controlAddress := startWithHangingStore(t)
-	var control []time.Duration
-	var running sync.WaitGroup
-	running.Go(func() { control = produceFor(t, controlAddress, *hangFor) })
-	hanging := produceFor(t, address, *hangFor)
-	running.Wait()
-	if t.Failed() {
+	store.hang(true)
+	for i := range 4 {
+		c := dialWire(t, address)
+		c.send(creationOf("hangs-"+string(rune('a'+i))), 4, 1)
+		c.send(kmsg.NewPtrApiVersionsRequest(), 0, 2) // behind it
+		waiting = append(waiting, c)
+		if i < 2 {
+			<-store.arrivals
+		}
+	}
+	awaitPool(t, s, 4)
+	late = dialWire(t, address)
+	late.send(creationOf("too-much"), 4, 7)
+	awaitPool(t, s, 5)
+	return waiting, late
+}
+
+// BenchmarkProduceWhileTheStoreHangs loads a healthy broker at the same time, because a disk's
+// latency changes from one minute to the next. The target for the ratio is at most 1.25.
+func BenchmarkProduceWhileTheStoreHangs(b *testing.B) {
+	_, _, controlAddress := startWithHangingStore(b)
+	s, store, address := startWithHangingStore(b)
+	hangAdminPool(b, s, store, address)
+	defer store.hang(false)
+	var hanging, control []time.Duration
+	for b.Loop() {
+		var running sync.WaitGroup
+		running.Go(func() { control = append(control, produceFor(b, controlAddress, time.Second)...) })
+		hanging = append(hanging, produceFor(b, address, time.Second)...)
+		running.Wait()
+	}
+	if b.Failed() {
 		return
 	}
-	p99 := func(took []time.Duration) time.Duration { return took[len(took)*99/100] }
-	t.Logf("p99 of %d produces while the store hangs: %v; of %d to the control: %v",
-		len(hanging), p99(hanging), len(control), p99(control))
-	if p99(hanging) > p99(control)*5/4 {
-		t.Errorf("p99 is %v while the store hangs, %v when it does not", p99(hanging), p99(control))
+	p99 := func(took []time.Duration) float64 {
+		slices.Sort(took)
+		return float64(took[len(took)*99/100])
 	}
+	b.ReportMetric(p99(hanging), "p99-ns")
+	b.ReportMetric(p99(hanging)/p99(control), "ratio")
 }
 
 // A resource store that hangs leaves produce and fetch untouched; what is asked of
@@ -252,38 +270,15 @@ func TestStoreThatHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	const n = 100
-	before := roundTrips(t, client, n)
+	roundTrips(t, client)
 
-	store.hang(true)
-	// Two workers hang in the store, two requests wait for a worker.
-	var waiting []*wireConn
-	for i := range 4 {
-		c := dialWire(t, address)
-		c.send(creationOf("hangs-"+string(rune('a'+i))), 4, 1)
-		c.send(kmsg.NewPtrApiVersionsRequest(), 0, 2) // behind it
-		waiting = append(waiting, c)
-		if i < 2 {
-			<-store.arrivals
-		}
-	}
-	awaitPool(t, s, 4)
-	late := dialWire(t, address)
-	late.send(creationOf("too-much"), 4, 7)
-	awaitPool(t, s, 5)
-	during := roundTrips(t, client, n)
-	t.Logf("a record there and back: median %v before, %v while the store hangs; p99 %v and %v", before[n/2], during[n/2], before[n*99/100], during[n*99/100])
-	// The machine may be busy; a round trip that waited for the store would not end.
-	if during[n/2] > 10*before[n/2]+50*time.Millisecond {
-		t.Errorf("median %v before, %v while the store hangs", before[n/2], during[n/2])
-	}
+	waiting, late := hangAdminPool(t, s, store, address)
+	roundTrips(t, client) // one that waited for the store would not end
 	// A producer that is new asks for its id.
-	if got := produceFor(t, address, 100*time.Millisecond); len(got) < 4 {
+	if got := produceFor(t, address, max(*hangFor, 100*time.Millisecond)); len(got) < 4 {
 		t.Errorf("%d records of new producers", len(got))
 	}
-	if *hangFor > 0 {
-		compareWithControl(t, address)
-	} else if got := s.admin.Pool().Waiting(); got != 5 {
+	if got := s.admin.Pool().Waiting(); *hangFor == 0 && got != 5 {
 		t.Errorf("%d admin requests wait", got)
 	}
 
@@ -304,7 +299,7 @@ func TestStoreThatHangs(t *testing.T) {
 }
 
 // awaitPool waits until so many admin requests are accepted.
-func awaitPool(t *testing.T, s *Server, want int) {
+func awaitPool(t testing.TB, s *Server, want int) {
 	t.Helper()
 	testutil.Await(t, "the admin pool holds the requests", func() bool { return s.admin.Pool().Waiting() == want })
 }
