@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"log/slog"
 	"runtime"
@@ -495,16 +496,15 @@ func TestEnsureTopic(t *testing.T) {
 	if got := h.images.Load().Topic("__consumer_offsets"); !got.Internal || len(got.Partitions) != 50 || got.Config["cleanup.policy"] != "compact" {
 		t.Fatalf("%+v", got)
 	}
-	started := time.Now()
+	// A refusal waits for nothing: with this context, any wait would end in context.Canceled.
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
 	for _, bad := range []string{"a/b", "", strings.Repeat("x", 300)} {
-		if err := creator.EnsureTopic(t.Context(), bad, 1, nil); !errors.Is(err, meta.ErrInvalid) {
+		if err := creator.EnsureTopic(ended, bad, 1, nil); !errors.Is(err, meta.ErrInvalid) {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}
-	if err := creator.EnsureTopic(t.Context(), "refused", 1, map[string]string{"no.such": "1"}); !errors.Is(err, meta.ErrInvalid) {
+	if err := creator.EnsureTopic(ended, "refused", 1, map[string]string{"no.such": "1"}); !errors.Is(err, meta.ErrInvalid) {
 		t.Errorf("%v", err)
-	}
-	if took := time.Since(started); took > 15*time.Second {
-		t.Errorf("a refusal took %v", took)
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -23,21 +25,19 @@ func (c *stalledCreator) EnsureTopic(ctx context.Context, name string, _ int32, 
 
 func TestTopicsThatDoNotComeToBeHoldUpOneReplyOnly(t *testing.T) {
 	t.Parallel()
-	now := time.Now()
-	creator := &stalledCreator{}
-	topics := &autoCreator{Config: config.DefaultBroker(), Clock: func() time.Time { return now }, Logger: slog.New(slog.DiscardHandler)}
-	for _, name := range []string{meta.ConsumerOffsetsTopic, meta.ConsumerOffsetsTopic, "t"} {
-		topics.Create(creator, []string{name})
-	}
-	now = now.Add(autoCreateStalledMs * time.Millisecond)
-	topics.Create(creator, []string{"t"})
-	var long []bool
-	for _, wait := range creator.waits {
-		long = append(long, wait > autoCreateStalledWaitMs*time.Millisecond)
-	}
-	if want := []bool{true, false, false, true}; !slices.Equal(long, want) {
-		t.Errorf("waits %v", creator.waits)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		creator := &stalledCreator{}
+		topics := &autoCreator{Config: config.DefaultBroker(), Clock: time.Now, Logger: slog.New(slog.DiscardHandler)}
+		for _, name := range []string{meta.ConsumerOffsetsTopic, meta.ConsumerOffsetsTopic, "t"} {
+			topics.Create(creator, []string{name})
+		}
+		time.Sleep(autoCreateStalledMs * time.Millisecond)
+		topics.Create(creator, []string{"t"})
+		const long, short = limits.AutoCreateWaitMs * time.Millisecond, autoCreateStalledWaitMs * time.Millisecond
+		if want := []time.Duration{long, short, short, long}; !slices.Equal(creator.waits, want) {
+			t.Errorf("waits %v, want %v", creator.waits, want)
+		}
+	})
 }
 
 // The settings of the internal topics are ones that a topic may have; a wrong one

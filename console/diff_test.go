@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"kaas/internal/limits"
 	"kaas/internal/linediff"
@@ -38,13 +37,16 @@ func TestDifferenceOfTheLargestSchemasIsBounded(t *testing.T) {
 		"deep nesting":    {deep, "[" + deep + "]"},
 		"many JSON lines": {"[" + strings.Repeat("1,", size/2-2) + "1]", "[" + strings.Repeat("1,2,", size/4-2) + "1]"},
 	} {
-		began := time.Now()
 		l := diffListing("", linediff.Split(serde.Indented(texts[0])), linediff.Split(serde.Indented(texts[1])))
 		var page strings.Builder
 		testutil.Must(t, l.view().Render(&page))
-		if took := time.Since(began); took > 10*time.Second || page.Len() > 1<<20 || len(l.Lines) == 0 {
-			t.Errorf("%s: %d lines in %d bytes took %v", name, len(l.Lines), page.Len(), took)
+		if page.Len() > 1<<20 || len(l.Lines) == 0 {
+			t.Errorf("%s: %d lines in %d bytes", name, len(l.Lines), page.Len())
 		}
-		t.Log(name, time.Since(began))
+		// These differ in one line, or the search must have stopped at its budget.
+		oneLine := name == "one long line" || name == "deep nesting"
+		if stopped := strings.Contains(l.Summary, "too many changes"); stopped == oneLine {
+			t.Errorf("%s: %s", name, l.Summary)
+		}
 	}
 }

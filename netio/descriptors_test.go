@@ -4,11 +4,12 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -49,45 +50,28 @@ func TestOutOfDescriptors(t *testing.T) {
 	for addr == "" && lines.Scan() {
 		fmt.Sscanf(lines.Text(), "serving on %s", &addr)
 	}
-	go io.Copy(io.Discard, stdout)
+	var log lockedBuffer
+	go io.Copy(&log, stdout)
 	inside := dial(t, addr)
-	ask := func(c net.Conn) bool {
-		c.SetDeadline(time.Now().Add(300 * time.Millisecond))
-		if _, err := c.Write(frameOf([]byte("?"))); err != nil {
-			return false
-		}
-		_, err := io.ReadFull(c, make([]byte, 5))
-		return err == nil
-	}
-	testutil.Await(t, "the first is served", func() bool { return ask(inside) })
+	expectEcho(t, inside)
 	var crowd []net.Conn
-	outside := 0
 	for range 40 {
-		c := dial(t, addr)
-		crowd = append(crowd, c)
-		if outside < 3 && !ask(c) {
-			outside++
-		}
+		crowd = append(crowd, dial(t, addr))
 	}
-	if outside == 0 {
-		t.Error("all connections were served: the limit was not reached, the test shows nothing")
-	}
-	testutil.Await(t, "the first is still served", func() bool { return ask(inside) })
+	testutil.Await(t, "the server is out of descriptors", func() bool {
+		return strings.Contains(log.String(), unix.EMFILE.Error())
+	})
+	expectEcho(t, inside)
 	for _, c := range crowd {
 		c.Close()
 	}
-	testutil.Await(t, "new ones are served again", func() bool {
-		c, err := net.Dial("tcp", addr)
-		if err != nil {
-			return false
-		}
-		defer c.Close()
-		return ask(c)
-	})
+	expectEcho(t, dial(t, addr))
 }
 
 func serveWithFewDescriptors(t *testing.T) {
-	_, addr := startServer(t, &testHandler{frame: echo}, nil)
+	_, addr := startServer(t, &testHandler{frame: echo}, func(c *Config) {
+		c.Logger = slog.New(slog.NewTextHandler(os.Stdout, nil))
+	})
 	open, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
 		t.Fatal(err)

@@ -6,12 +6,10 @@ import (
 	"io"
 	"net"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"kaas/internal/bufpool"
-	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 )
 
@@ -177,15 +175,11 @@ func TestHalfClosedPeerIsNotKept(t *testing.T) {
 	c := dial(t, h.addr)
 	send(t, c, frameOf([]byte("hold")))
 	slot := <-h.held
-	began := time.Now()
 	c.Close()
 	h.awaitHalfClosed(1)
 	send(t, h.probe, frameOf([]byte("end their time")))
 	if err := <-h.closed; err != errHalfClosed {
 		t.Errorf("closed with %v", err)
-	}
-	if took := time.Since(began); took >= limits.NetHalfClosedMs*time.Millisecond {
-		t.Skipf("the machine took %v, this shows nothing", took)
 	}
 	end(slot, []byte("nobody waits"))
 	h.awaitAlone()

@@ -19,10 +19,13 @@ func TestHoldReachesOtherBrokersAndEnds(t *testing.T) {
 		testutil.Must(t, k.a.enlist("data", 0, true))
 		return time.Since(began) >= limits.BackupHoldTime
 	})
-	testutil.Await(t, "a release that ends the hold early", func() bool {
-		began := time.Now()
-		k.c.HoldTransactions(t.Context())()
-		testutil.Must(t, k.a.enlist("data", 0, true))
-		return time.Since(began) < limits.BackupHoldTime
-	})
+
+	release := k.c.HoldTransactions(t.Context())
+	k.a.transactions.Hold(time.Hour) // so that only the release can end it
+	defer k.a.transactions.Hold(0)
+	enlisted := make(chan error, 1)
+	go func() { enlisted <- k.a.enlist("data", 0, true) }()
+	release()
+	testutil.Await(t, "the release ends the hold", func() bool { return len(enlisted) > 0 })
+	testutil.Must(t, <-enlisted)
 }

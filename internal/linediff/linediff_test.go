@@ -3,6 +3,7 @@ package linediff
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"kaas/internal/testkit/testutil"
@@ -50,6 +51,27 @@ func TestDifferenceIsRightAndShortest(t *testing.T) {
 		}
 		if !shortest || x != len(before) || !slices.Equal(made, after) || kept != commonLines(before, after) {
 			t.Fatalf("from %v to %v: %v", before, after, runs)
+		}
+	}
+}
+
+// The budgets count edits and compared bytes, and so bound the time.
+func TestSearchStopsAtItsBudgets(t *testing.T) {
+	t.Parallel()
+	repeat := func(count int, lines ...string) []string { return slices.Repeat(lines, count) }
+	long := strings.Repeat("a", 64<<10)
+	longLines := diffSteps / (len(long) / 64)
+	for name, c := range map[string]struct {
+		before, after []string
+		found         bool
+	}{
+		"the most edits":  {repeat(diffEdits/2, "a"), repeat(diffEdits/2, "b"), true},
+		"one edit more":   {repeat(diffEdits/2, "a"), repeat(diffEdits/2+1, "b"), false},
+		"some long lines": {repeat(longLines/2, long), append(repeat(longLines/2, long), "b"), true},
+		"many long lines": {repeat(longLines, long), append(repeat(longLines, long), "b"), false},
+	} {
+		if _, found := shortestEdits(c.before, c.after); found != c.found {
+			t.Errorf("%s: found is %t", name, found)
 		}
 	}
 }

@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/pprof/profile"
 
+	"kaas/internal/testkit/testutil"
 	"kaas/meta/config"
 	"kaas/obs"
 )
@@ -106,7 +108,7 @@ func TestPushedProfilesCanBeParsed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	labels, deadline := obs.NewAPILabel("Produce"), time.Now().Add(20*time.Second)
+	labels, deadline := obs.NewAPILabel("Produce"), time.Now().Add(time.Minute)
 	kinds := []string{"samples", "cpu", "alloc_objects", "inuse_space", "goroutine", "contentions", "delay"}
 	for !(r.has(r.apis, "Produce") && r.has(r.types, kinds...)) && time.Now().Before(deadline) {
 		labels.Begin()
@@ -139,18 +141,25 @@ func burn() {
 	wait.Wait()
 }
 
-// A server that is away costs a line of log and nothing else.
+// The stop gives up on a server that does not answer.
 func TestServerThatIsAway(t *testing.T) {
-	if _, err := push(pushingTo("http://[::1", 1000, "goroutine"), nil, obs.Discard()); err == nil {
-		t.Error("an address that is none was taken")
+	_, err := push(pushingTo("http://[::1", 1000, "goroutine"), nil, obs.Discard())
+	if err == nil || !strings.Contains(err.Error(), "missing ']' in host") {
+		t.Errorf("an address that is none: %v", err)
 	}
-	stop, err := push(pushingTo("http://127.0.0.1:1", 100, "goroutine"), nil, obs.Discard())
-	if err != nil {
-		t.Fatal(err)
-	}
-	began := time.Now()
-	if err := stop(); time.Since(began) > stopTimeout+5*time.Second {
-		t.Errorf("the stop took %v: %v", time.Since(began), err)
+	var asked atomic.Bool
+	release := make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		asked.Store(true)
+		<-release
+	}))
+	defer server.Close()
+	defer close(release)
+	stop, err := push(pushingTo(server.URL, 100, "goroutine"), nil, obs.Discard())
+	testutil.Must(t, err)
+	testutil.Await(t, "a push hangs", asked.Load)
+	if err := stop(); err == nil || !strings.Contains(err.Error(), "were not pushed") {
+		t.Errorf("the stop returned %v", err)
 	}
 }
 

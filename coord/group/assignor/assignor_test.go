@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"kaas/internal/testkit/testutil"
 )
@@ -204,20 +203,34 @@ func TestUniformHeterogeneous(t *testing.T) {
 	}
 }
 
-// One member has a whole topic, and others join with different subscriptions. If each move searched
-// the topic, this would take a minute and not some milliseconds.
-func TestUniformBalancesALargeTopic(t *testing.T) {
-	t.Parallel()
-	const members, partitions = 100, 300_000
+// lopsidedWorld has one member with a whole topic, and others that join with different
+// subscriptions.
+func lopsidedWorld(members int, partitions int32) *world {
 	w := &world{counts: map[TopicID]int32{id(0): partitions, id(1): 0}}
 	for i := range members {
 		w.members = append(w.members, Member{ID: fmt.Sprint(i), Topics: []TopicID{id(0), id(1)}[:1+i%2]})
 	}
-	w.members[0].Current = Partitions{id(0): numbers(partitions)}
-	began := time.Now()
-	plan := Uniform(w.members, w.count)
-	if took := time.Since(began); took > 15*time.Second {
-		t.Errorf("it took %v", took)
+	w.members[0].Current = Partitions{id(0): numbers(int(partitions))}
+	return w
+}
+
+// If each move searched the topic, one assignment would take a minute and not some milliseconds.
+func BenchmarkUniformOfALargeTopic(b *testing.B) {
+	w := lopsidedWorld(100, 300_000)
+	for b.Loop() {
+		Uniform(w.members, w.count)
+	}
+}
+
+// A search of the topic for its owners allocates, so allocations show whether each move makes one.
+// It is not parallel, because it counts those of the process.
+func TestUniformBalancesALargeTopic(t *testing.T) {
+	const members, partitions = 100, 300_000
+	w := lopsidedWorld(members, partitions)
+	var plan []Partitions
+	allocations := testing.AllocsPerRun(1, func() { plan = Uniform(w.members, w.count) })
+	if allocations > partitions/10 {
+		t.Errorf("%.0f allocations for %d partitions", allocations, partitions)
 	}
 	if least, most := w.spread(plan); least != partitions/members || most != least {
 		t.Errorf("the members have %d to %d partitions", least, most)
