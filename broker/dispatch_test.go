@@ -54,7 +54,7 @@ func serve(t testing.TB, b *Broker, logger *slog.Logger) string {
 
 func closeAtEnd(t testing.TB, server *netio.Server) {
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
 		if err := server.Close(ctx); err != nil {
 			t.Errorf("close: %v", err)

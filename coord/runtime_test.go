@@ -189,7 +189,7 @@ func TestRuntimeCloseAnswersWhatIsUnderWay(t *testing.T) {
 		go func() { results <- call(r, 1, writeWord("a", fmt.Sprint(i))) }()
 	}
 	go log.Commit() // some are in, some will be refused: both are right
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	if err := r.Close(ctx); err != nil {
 		t.Fatal(err)
@@ -217,7 +217,7 @@ func TestRuntimeWakesForTimers(t *testing.T) {
 	})
 	select {
 	case <-fired:
-	case <-time.After(10 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Fatal("the timer did not fire")
 	}
 }

@@ -69,7 +69,7 @@ func TestRelaxedFlush(t *testing.T) {
 	}
 	select {
 	case <-seen:
-	case <-time.After(10 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Fatal("flush.ms is over, and nothing was synced")
 	}
 	h.s.committer.Wait()

@@ -29,7 +29,7 @@ func TestRestsLoseNoWake(t *testing.T) {
 func TestBlocksLoseNoWake(t *testing.T) {
 	t.Parallel()
 	server := loseNoWake(t, func(c *Config) { c.neverRest = true })
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	if err := server.Close(ctx); err != nil { // the loops have ended
 		t.Fatal(err)

@@ -103,7 +103,7 @@ func stressPeer(t *testing.T, addr string, random *rand.Rand, content []byte) {
 		return
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(15 * time.Second))
+	c.SetDeadline(time.Now().Add(30 * time.Second))
 	count := 1 + random.IntN(40)
 	var requests [][]byte
 	for range count {

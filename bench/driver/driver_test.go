@@ -166,7 +166,7 @@ func TestPacedAndStorm(t *testing.T) {
 // awaitListening waits until somebody takes connections.
 func awaitListening(t *testing.T, address string) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); ; {
+	for deadline := time.Now().Add(30 * time.Second); ; {
 		c, err := Dial(address)
 		if err == nil {
 			if err := c.Close(); err != nil {

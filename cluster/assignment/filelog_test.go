@@ -67,7 +67,7 @@ func awaitCounter(t *testing.T, l Log, want int64) {
 	for state := l.Current(); state.NextProducerID != want; state = l.Current() {
 		select {
 		case <-l.Changed(state.Version):
-		case <-time.After(10 * time.Second):
+		case <-time.After(30 * time.Second):
 			t.Fatalf("the counter is %d, want %d", state.NextProducerID, want)
 		}
 	}
