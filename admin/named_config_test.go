@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -96,8 +97,8 @@ func TestGroupAndMetricsConfigs(t *testing.T) {
 	if got := h.listConfigResources(1, 32); got != "32/a/b" {
 		t.Error(got)
 	}
-	if _, err := h.store.Get(t.Context(), meta.KindGroupConfig, "g"); err == nil {
-		t.Error("nothing is set, and the resource stays")
+	if _, err := h.store.Get(t.Context(), meta.KindGroupConfig, "g"); !errors.Is(err, meta.ErrNotFound) {
+		t.Errorf("nothing is set, and reading the resource gives %v", err)
 	}
 }
 

@@ -134,8 +134,9 @@ func TestCoordinatorsRefuseNewKeysAcrossRestarts(t *testing.T) {
 			for i := range jobs {
 				testutil.Must(t, job(i))
 			}
-			if job(jobs) == nil {
-				t.Error("the restart has made room for a new key")
+			refusals := share.Usage().Refusals
+			if err := job(jobs); err == nil || share.Usage().Refusals == refusals {
+				t.Errorf("after the restart a new key is not refused for memory: %v", err)
 			}
 		})
 	}

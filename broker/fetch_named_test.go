@@ -137,7 +137,7 @@ func TestHalfClosedPeerGetsItsFetch(t *testing.T) {
 	if got := c.receive(request, 7).(*kmsg.FetchResponse); countOf(got) != 1 {
 		t.Errorf("%+v", got)
 	}
-	if _, err := c.frame(); err == nil {
-		t.Error("another reply came")
+	if !c.isClosed() {
+		t.Error("the connection does not end after the reply")
 	}
 }

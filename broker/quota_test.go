@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"errors"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -95,8 +97,8 @@ func TestRequestTimeIsThrottled(t *testing.T) {
 	if err := c.SetReadDeadline(time.Now().Add(200 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.frame(); err == nil {
-		t.Error("the connection is not muted")
+	if _, err := c.frame(); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the connection is not open and muted: %v", err)
 	}
 	// What is owed holds on other connections of the user, and is told there.
 	for _, request := range []kmsg.Request{kmsg.NewPtrDescribeClusterRequest(), produceOf("missing", 10)} {

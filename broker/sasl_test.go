@@ -3,7 +3,9 @@ package broker
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -223,7 +225,7 @@ func TestNothingBeforeTheLogin(t *testing.T) {
 	if err := c.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.frame(); err == nil || err == io.EOF || isReset(err) {
+	if _, err := c.frame(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a large request after the login: %v", err)
 	}
 }

@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -86,8 +88,8 @@ func TestRestartKeepsWhatClientsHaveDone(t *testing.T) {
 	}
 
 	testutil.Must(t, b.Close())
-	if err := b.Restart(); err == nil {
-		t.Error("a closed broker restarts")
+	if err := b.Restart(); err == nil || !strings.Contains(err.Error(), "the broker is closed") {
+		t.Errorf("the restart of a closed broker gives %v", err)
 	}
 }
 
@@ -128,8 +130,8 @@ func TestUsersLogInAndNobodyElse(t *testing.T) {
 	if err := ping(plain.Auth{User: "Ann Lee", Pass: "a"}.AsMechanism()); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("a wrong password gives %v", err)
 	}
-	if err := ping(); err == nil {
-		t.Error("a client without a login is served")
+	if err := ping(); !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("a client without a login gets %v, want a closed connection", err)
 	}
 }
 

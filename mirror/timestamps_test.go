@@ -1,11 +1,13 @@
 package mirror_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -51,7 +53,8 @@ func TestTimestampLimitsAreThoseOfTheSource(t *testing.T) {
 		p.copy.promote(topic)
 		for days, want := range map[int]bool{-1: c.yesterday, 1: c.tomorrow} {
 			record := &kgo.Record{Topic: topic, Timestamp: time.Now().AddDate(0, 0, days)}
-			if err := p.copy.newClient().ProduceSync(t.Context(), record).FirstErr(); (err == nil) != want {
+			err := p.copy.newClient().ProduceSync(t.Context(), record).FirstErr()
+			if want && err != nil || !want && !errors.Is(err, kerr.InvalidTimestamp) {
 				t.Errorf("%s, %+d days: got %v, want accepted = %v", topic, days, err, want)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -244,11 +245,13 @@ func TestStopAcceptingDrainClose(t *testing.T) {
 	if other, err := net.Dial("tcp", addr); err == nil {
 		other.Close()
 		t.Error("a connection came in after StopAccepting")
+	} else if !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("a connection after StopAccepting: %v", err)
 	}
 	short, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
-	if err := s.Drain(short); err == nil {
-		t.Error("Drain returned while a reply was owed")
+	if err := s.Drain(short); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Drain returned %v while a reply was owed", err)
 	}
 	send(t, c, frameOf([]byte("too late"))) // not read any more
 	slot.Bytes(reply([]byte("answer")))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -192,8 +193,8 @@ func TestClusterDestroysRecordsOnlyOnDeleteTopics(t *testing.T) {
 	testutil.Await(t, "the records are gone", func() bool { return c.directoriesOf("deleted") == 0 })
 
 	f.away.Store(true)
-	if _, err := kadm.NewClient(c.client).DeleteTopic(t.Context(), "refused"); err == nil {
-		t.Fatal("the deletion was not refused")
+	if _, err := kadm.NewClient(c.client).DeleteTopic(t.Context(), "refused"); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		t.Fatalf("a deletion that the API server forbids: %v", err)
 	}
 	f.delete("refused")
 	c.awaitTrash(refused)

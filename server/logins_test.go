@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/ed25519"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
@@ -69,22 +71,22 @@ func TestMechanismsOfEachListener(t *testing.T) {
 	for i, c := range []struct {
 		listener  string
 		mechanism sasl.Mechanism
-		accepted  bool
+		want      error
 	}{
-		{"APPS", plain.Auth{User: "app", Pass: "listed"}.AsMechanism(), true},
-		{"APPS", plain.Auth{User: "alice", Pass: "pw"}.AsMechanism(), true},
-		{"APPS", plain.Auth{User: "alice", Pass: "listed"}.AsMechanism(), false},
-		{"APPS", scram.Auth{User: "alice", Pass: "pw"}.AsSha256Mechanism(), true},
-		{"APPS", scram.Auth{User: "alice", Pass: "pw"}.AsSha512Mechanism(), true},
-		{"APPS", token("kaas"), false},
-		{"JOBS", token("kaas"), true},
-		{"JOBS", token("other"), false},
-		{"JOBS", plain.Auth{User: "app", Pass: "listed"}.AsMechanism(), false},
-		{"JOBS", scram.Auth{User: "alice", Pass: "pw"}.AsSha512Mechanism(), false},
+		{"APPS", plain.Auth{User: "app", Pass: "listed"}.AsMechanism(), nil},
+		{"APPS", plain.Auth{User: "alice", Pass: "pw"}.AsMechanism(), nil},
+		{"APPS", plain.Auth{User: "alice", Pass: "listed"}.AsMechanism(), kerr.SaslAuthenticationFailed},
+		{"APPS", scram.Auth{User: "alice", Pass: "pw"}.AsSha256Mechanism(), nil},
+		{"APPS", scram.Auth{User: "alice", Pass: "pw"}.AsSha512Mechanism(), nil},
+		{"APPS", token("kaas"), kerr.UnsupportedSaslMechanism},
+		{"JOBS", token("kaas"), nil},
+		{"JOBS", token("other"), kerr.SaslAuthenticationFailed},
+		{"JOBS", plain.Auth{User: "app", Pass: "listed"}.AsMechanism(), kerr.SaslAuthenticationFailed},
+		{"JOBS", scram.Auth{User: "alice", Pass: "pw"}.AsSha512Mechanism(), kerr.UnsupportedSaslMechanism},
 	} {
 		client, err := kgo.NewClient(kgo.SeedBrokers(s.Addr(c.listener).String()), kgo.SASL(c.mechanism), kgo.RequestRetries(0))
 		testutil.Must(t, err)
-		if err := client.Ping(t.Context()); (err == nil) != c.accepted {
+		if err := client.Ping(t.Context()); !errors.Is(err, c.want) {
 			t.Errorf("%d: %s on %s: %v", i, c.mechanism.Name(), c.listener, err)
 		}
 		client.Close()

@@ -100,8 +100,11 @@ func TestSchemaLoginByCertificate(t *testing.T) {
 	testutil.Must(t, err)
 	untrusted := without.Clone()
 	untrusted.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
-	if _, text, err := caller.over(untrusted).send("GET", "/schemas/types", ""); err == nil {
-		t.Errorf("a certificate of another authority gets %s", text)
+	// With TLS 1.3 the client has finished first, and its request may meet the close and not the alert.
+	untrusted.MaxVersion = tls.VersionTLS12
+	_, text, err := caller.over(untrusted).send("GET", "/schemas/types", "")
+	if err == nil || !strings.Contains(err.Error(), "remote error: tls: bad certificate") {
+		t.Errorf("a certificate of another authority gets %q and %v", text, err)
 	}
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"reflect"
@@ -157,8 +158,8 @@ func TestTrafficAndErrorsAreCounted(t *testing.T) {
 	for i := range 200 {
 		large.Value = append(large.Value, byte(i))
 	}
-	if err := c.client.ProduceSync(t.Context(), large).FirstErr(); err == nil {
-		t.Fatal("a batch above max.message.bytes was accepted")
+	if err := c.client.ProduceSync(t.Context(), large).FirstErr(); !errors.Is(err, kerr.MessageTooLarge) {
+		t.Fatalf("a batch above max.message.bytes: %v", err)
 	}
 	deletion := kmsg.NewPtrOffsetDeleteRequest()
 	deletion.Group = "nobody"

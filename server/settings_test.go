@@ -140,8 +140,9 @@ func TestStartWithoutItsKeysIsRefused(t *testing.T) {
 
 	// A second record hides from the early check which one counts.
 	testutil.Must(t, os.WriteFile(filepath.Join(other, layout.SettingsName), settingsfile.Record{}.Encode(), 0o644))
-	if _, err := tryStart(t, loadConfig(t, "log.dirs="+other+","+home)); err == nil {
-		t.Fatal("the record of another directory has replaced that of the home")
+	_, err := tryStart(t, loadConfig(t, "log.dirs="+other+","+home))
+	if err == nil || !strings.Contains(err.Error(), withAuthorizer) {
+		t.Fatalf("the record of another directory has replaced that of the home: %v", err)
 	}
 
 	// A change is confirmed once.

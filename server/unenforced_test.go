@@ -105,11 +105,20 @@ func TestDenyWithoutAnAuthorizerEndsEveryLogin(t *testing.T) {
 		}
 		for i, login := range logins {
 			refused := denied == login.user || denied == "*"
-			_, err := connect(i)
-			if (err != nil) != refused || refused && login.listener == "SASL_PLAINTEXT" && !errors.Is(err, kerr.SaslAuthenticationFailed) {
+			expected := func(err error) bool {
+				switch {
+				case !refused:
+					return err == nil
+				case login.listener == "SASL_PLAINTEXT":
+					return errors.Is(err, kerr.SaslAuthenticationFailed)
+				}
+				return isClosedByPeer(err)
+			}
+			if _, err := connect(i); !expected(err) {
 				t.Errorf("%s is denied, and login %d gets %v", denied, i, err)
 			}
-			if err := open[i].Ping(t.Context()); (err != nil) != refused {
+			// The client notices the close, or it has connected again.
+			if err := open[i].Ping(t.Context()); !expected(err) && (!refused || !isClosedByPeer(err)) {
 				t.Errorf("%s is denied, and the open connection %d gets %v", denied, i, err)
 			}
 		}
@@ -125,7 +134,7 @@ func TestDenyWithoutAnAuthorizerClosesAnIdleConnection(t *testing.T) {
 	defer conn.Close()
 	putACL(t, c.Server, "ANONYMOUS", "deny")
 	testutil.Must(t, conn.SetReadDeadline(time.Now().Add(patience)))
-	if _, err := io.ReadAll(conn); errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Error("the connection stays open")
+	if _, err := io.ReadAll(conn); err != nil && !isClosedByPeer(err) {
+		t.Errorf("the connection is not closed: %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -80,6 +81,8 @@ func accepts(t *testing.T, v *Validator, token string) bool {
 	return err == nil
 }
 
+func says(err error, text string) bool { return err != nil && strings.Contains(err.Error(), text) }
+
 func TestTokens(t *testing.T) {
 	t.Parallel()
 	key, private := newKey("ec"), must(rsa.GenerateKey(rand.Reader, minRSABits))
@@ -92,40 +95,41 @@ func TestTokens(t *testing.T) {
 	for name, c := range map[string]struct {
 		token     string
 		lifetimeS int64
+		refusal   string
 	}{
-		"ECDSA":            {sign(key, nil), 60},
-		"RSA":              {sign(rsaKey, claims{"aud": []string{"x", "kaas"}, "scope": []string{"a", "b"}}), 60},
-		"expired in skew":  {sign(key, claims{"exp": now.Unix() - 10}), 20},
-		"early in skew":    {sign(key, claims{"nbf": now.Unix() + 10}), 60},
-		"expired":          {token: sign(key, claims{"exp": now.Unix() - 30})},
-		"early":            {token: sign(key, claims{"nbf": now.Unix() + 31})},
-		"no exp":           {token: sign(key, claims{"exp": nil})},
-		"no iat":           {token: sign(key, claims{"iat": nil})},
-		"no sub":           {token: sign(key, claims{"sub": " "})},
-		"no audience":      {token: sign(key, claims{"aud": nil})},
-		"wrong audience":   {token: sign(key, claims{"aud": "x"})},
-		"wrong issuer":     {token: sign(key, claims{"iss": "x"})},
-		"repeated scope":   {token: sign(key, claims{"scope": []string{"a", "a"}})},
-		"wrong key":        {token: sign(newKey("ec"), nil)},
-		"short RSA key":    {token: sign(weak, nil)},
-		"symmetric key":    {token: sign(shared, nil)},
-		"HMAC, public key": {token: sign(confused, nil)},
-		"alg none":         {token: base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + strings.Split(sign(key, nil), ".")[1] + "."},
+		"ECDSA":            {sign(key, nil), 60, ""},
+		"RSA":              {sign(rsaKey, claims{"aud": []string{"x", "kaas"}, "scope": []string{"a", "b"}}), 60, ""},
+		"expired in skew":  {sign(key, claims{"exp": now.Unix() - 10}), 20, ""},
+		"early in skew":    {sign(key, claims{"nbf": now.Unix() + 10}), 60, ""},
+		"expired":          {sign(key, claims{"exp": now.Unix() - 30}), 0, "it expired at"},
+		"early":            {sign(key, claims{"nbf": now.Unix() + 31}), 0, "not valid before"},
+		"no exp":           {sign(key, claims{"exp": nil}), 0, "exp and iat"},
+		"no iat":           {sign(key, claims{"iat": nil}), 0, "exp and iat"},
+		"no sub":           {sign(key, claims{"sub": " "}), 0, "no user name"},
+		"no audience":      {sign(key, claims{"aud": nil}), 0, "its audience"},
+		"wrong audience":   {sign(key, claims{"aud": "x"}), 0, "its audience"},
+		"wrong issuer":     {sign(key, claims{"iss": "x"}), 0, "its issuer"},
+		"repeated scope":   {sign(key, claims{"scope": []string{"a", "a"}}), 0, "empty or repeated"},
+		"wrong key":        {sign(newKey("ec"), nil), 0, "signature does not match"},
+		"short RSA key":    {sign(weak, nil), 0, "has no key"},
+		"symmetric key":    {sign(shared, nil), 0, "not a JWT signed with"},
+		"HMAC, public key": {sign(confused, nil), 0, "not a JWT signed with"},
+		"alg none":         {base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + strings.Split(sign(key, nil), ".")[1] + ".", 0, "not a JWT signed with"},
 	} {
 		user, expires, err := v.Validate(c.token, now)
-		if c.lifetimeS == 0 && (err == nil || strings.Contains(err.Error(), strings.Split(c.token, ".")[1])) ||
+		if c.lifetimeS == 0 && (!says(err, c.refusal) || strings.Contains(err.Error(), strings.Split(c.token, ".")[1])) ||
 			c.lifetimeS > 0 && (user != "alice" || expires.Unix() != now.Unix()+c.lifetimeS) {
 			t.Errorf("%s: user %q until %v, error %v", name, user, expires, err)
 		}
 	}
 	o.SubjectClaim, o.Audiences = "email", nil
 	token := sign(key, claims{"email": "a@example.com"})
-	if _, err := Start(o); err == nil {
-		t.Error("the audience goes unchecked without the opt-out")
+	if _, err := Start(o); !says(err, "allow.unverified.audience") {
+		t.Errorf("no audience and no opt-out: %v", err)
 	}
 	o.AnyAudience, o.Issuer = true, ""
-	if _, err := Start(o); err == nil {
-		t.Error("the issuer goes unchecked without the opt-out")
+	if _, err := Start(o); !says(err, "allow.unverified.issuer") {
+		t.Errorf("no issuer and no opt-out: %v", err)
 	}
 	o.AnyIssuer = true
 	if user, _, err := start(t, o).Validate(token, now); user != "a@example.com" {
@@ -196,16 +200,16 @@ func TestEndpoint(t *testing.T) {
 	}
 	for path, want := range map[string]string{"/moved": "302", "/large": "larger than"} {
 		o.URL = server.URL + path
-		if _, err := must(newSource(o)).read(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := must(newSource(o)).read(t.Context()); !says(err, want) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
 	for _, o.URL = range []string{"", "ftp://127.0.0.1/keys", strings.Replace(server.URL, "https", "http", 1)} {
-		if _, err := newSource(o); err == nil {
-			t.Errorf("the bearer token would go to %q", o.URL)
+		if _, err := newSource(o); !says(err, "https: URL") {
+			t.Errorf("the bearer token would go to %q: %v", o.URL, err)
 		}
 	}
-	if _, err := Start(options("file:" + filepath.Join(t.TempDir(), "missing"))); err == nil {
-		t.Error("a missing file is accepted")
+	if _, err := Start(options("file:" + filepath.Join(t.TempDir(), "missing"))); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("a missing file: %v", err)
 	}
 }

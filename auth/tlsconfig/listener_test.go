@@ -203,8 +203,8 @@ func TestUpdate(t *testing.T) {
 	testutil.Must(t, os.Remove(trustStore))
 	testutil.Must(t, l.Check(settings))
 	bad := settings.with("truststore.location", "testdata/none")
-	if l.Check(bad) == nil {
-		t.Error("Check accepts a missing file")
+	if err := l.Check(bad); err == nil || !strings.Contains(err.Error(), "cannot read testdata/none") {
+		t.Errorf("Check of a missing file: %v", err)
 	}
 	l.Update(bad)
 	state, err := handshake(t, l, alice)
@@ -216,8 +216,8 @@ func TestUpdate(t *testing.T) {
 	other := settings.with("truststore.location", "testdata/ca.pem")
 	testutil.Must(t, l.Check(other))
 	l.Update(other)
-	if _, err := handshake(t, l, alice); err == nil {
-		t.Error("a client of a removed authority connects")
+	if _, err := handshake(t, l, alice); !errors.As(err, new(x509.UnknownAuthorityError)) {
+		t.Errorf("a client of a removed authority: %v", err)
 	}
 }
 

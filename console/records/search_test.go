@@ -2,6 +2,7 @@ package records
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"regexp"
 	"strings"
@@ -70,7 +71,7 @@ func TestLongMatchCanBeCanceled(t *testing.T) {
 	cancel()
 	m, err := CompileQuery(Query{Regexp: `[a-c]{900}\d`}, 0)
 	testutil.Must(t, err)
-	if _, err := m.Match(ctx, &Record{Value: Field{Raw: []byte(strings.Repeat("a", 16<<20))}}); err == nil {
-		t.Error("the match has run to its end")
+	if _, err := m.Match(ctx, &Record{Value: Field{Raw: []byte(strings.Repeat("a", 16<<20))}}); !errors.Is(err, context.Canceled) {
+		t.Errorf("the match has ended with %v", err)
 	}
 }
