@@ -389,6 +389,12 @@ func TestReleasedDataIsSound(t *testing.T) {
 		dir := testutil.MemoryDir(t)
 		testutil.Must(t, exec.Command("tar", "-xzf", archive, "-C", dir).Run())
 		dir = filepath.Join(dir, "data")
+		if filepath.Base(archive) == "damaged.tar.gz" {
+			if len(check(t, dir).Findings) == 0 {
+				t.Errorf("%s has no findings", archive)
+			}
+			continue
+		}
 		expectSound(t, check(t, dir))
 		if strings.HasPrefix(filepath.Base(archive), "cluster-") {
 			continue // its resources are in Kubernetes

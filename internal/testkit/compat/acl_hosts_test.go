@@ -28,7 +28,7 @@ func TestReleasedACLHostsApply(t *testing.T) {
 	testutil.Nightly(t, "builds an older release")
 	const malformed = "127.0.0.0/33"
 	binary := program(t, "KAAS_BIN")
-	_, released := checkout(t, fourthRelease)
+	released := build(t, fourthRelease)
 	dir := dirWithManifests(t)
 	b := startBroker(t, released, dir)
 	b.writeUsers()

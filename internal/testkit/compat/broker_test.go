@@ -4,6 +4,7 @@ package compat
 
 import (
 	"context"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -27,6 +28,12 @@ type instance struct {
 
 func startBroker(t *testing.T, binary, dir string, flags ...string) *instance {
 	t.Helper()
+	return newBroker(t, binary, dir, flags...).start()
+}
+
+// newBroker returns a broker that is not started yet.
+func newBroker(t *testing.T, binary, dir string, flags ...string) *instance {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	settings := []string{
@@ -44,7 +51,7 @@ func startBroker(t *testing.T, binary, dir string, flags ...string) *instance {
 		"share.coordinator.snapshot.update.records.per.snapshot=4",
 	}
 	b := &instance{t: t, ctx: ctx}
-	b.Broker = harness.StartBroker(t, harness.Options{
+	b.Broker = harness.NewBroker(t, harness.Options{
 		Binary:   binary,
 		Dir:      dir,
 		LogDir:   "data",
@@ -53,9 +60,27 @@ func startBroker(t *testing.T, binary, dir string, flags ...string) *instance {
 		Flags:    flags,
 		Probe:    (*harness.Broker).Listens,
 	})
+	return b
+}
+
+func (b *instance) start() *instance {
+	b.t.Helper()
+	b.Start()
 	b.requests = b.client()
 	b.admin = kadm.NewClient(b.requests)
 	return b
+}
+
+// mustRefuse starts the broker, and expects it to fail with all these texts.
+func (b *instance) mustRefuse(reasons ...string) {
+	b.t.Helper()
+	b.Launch()
+	code := b.AwaitExit()
+	for _, reason := range reasons {
+		if code <= 0 || !strings.Contains(b.LatestLog(), reason) {
+			b.t.Errorf("the start ended with %d, want a refusal with %q", code, reason)
+		}
+	}
 }
 
 // stop ends the broker with SIGKILL, or cleanly with SIGTERM.

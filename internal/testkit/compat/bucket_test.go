@@ -7,8 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -16,15 +18,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/archive/bucket"
 	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/s3env"
 	"kaas/internal/testkit/testutil"
+	"kaas/internal/vfs"
 )
 
 const (
 	// The stored volumes name this URL, so all tests use it, one after the other.
 	bucketPrefix = "compat"
 	bucketURL    = "s3://" + s3env.Bucket + "/" + bucketPrefix
+
+	originFile = "data/kaas-bucket/origin"
 
 	tieredTopic = "tiered"
 	// earlierCutFile has a time at which everything but tieredTopic was in the bucket.
@@ -39,12 +45,17 @@ var bucketFlags = harness.Overrides(
 
 // TestReleasedBucketRestores has nothing but the bucket.
 func TestReleasedBucketRestores(t *testing.T) {
+	t.Parallel()
 	binary := program(t, "KAAS_BIN")
 	server := startS3(t)
 	for _, commit := range releasesWithBucket(t) {
 		t.Run(commit+"/newest cut", func(t *testing.T) {
 			loadBucket(t, server, unpack(t, commit, "tiered-killed"))
-			b := startBroker(t, binary, restoreBucket(t), bucketFlags...)
+			dir := restoreBucket(t)
+			if slices.Contains(releasesWithGaps(t), commit) {
+				checkSettings(t, dir, "object.storage.url="+bucketURL)
+			}
+			b := startBroker(t, binary, dir, bucketFlags...)
 			b.checkWhole(commit, storedContents(t, commit, "tiered-killed"))
 			b.checkTiered()
 		})
@@ -70,6 +81,7 @@ func TestReleasedBucketRestores(t *testing.T) {
 
 // TestReleasedTieredVolumeOpensWhole starts on a volume that lacks records which its bucket has.
 func TestReleasedTieredVolumeOpensWhole(t *testing.T) {
+	t.Parallel()
 	binary := program(t, "KAAS_BIN")
 	server := startS3(t)
 	for _, commit := range releasesWithBucket(t) {
@@ -78,7 +90,7 @@ func TestReleasedTieredVolumeOpensWhole(t *testing.T) {
 				dir := unpack(t, commit, archive)
 				loadBucket(t, server, dir)
 				// The unpacked files stand for the original volume, and must not count as a copy.
-				testutil.Must(t, os.RemoveAll(filepath.Join(dir, "data/kaas-bucket/origin")))
+				testutil.Must(t, os.RemoveAll(filepath.Join(dir, originFile)))
 				b := startBroker(t, binary, dir, bucketFlags...)
 				b.checkWhole(commit, storedContents(t, commit, archive))
 				b.checkTiered()
@@ -94,11 +106,23 @@ func TestReleasedTieredVolumeOpensWhole(t *testing.T) {
 	}
 }
 
-func TestWriteReleasedBucket(t *testing.T) {
-	if *release == "" {
-		t.Skip("make compat-release runs it")
+// TestReleasedOriginShowsACopy leaves out the creation time, which would show the copy by itself.
+func TestReleasedOriginShowsACopy(t *testing.T) {
+	t.Parallel()
+	for _, commit := range releasesWithGaps(t) {
+		// On some file systems, kaas does not trust inodes.
+		dir := unpackInto(t, testutil.MemoryDir(t), commit, "tiered-stopped")
+		file := filepath.Join(dir, originFile)
+		origin := regexp.MustCompile(`"directory":"[^"]*",`).ReplaceAll(value(os.ReadFile(file))(t), nil)
+		testutil.Must(t, os.WriteFile(file, origin, 0o600))
+		if !value(bucket.PlaceAt(vfs.OS, filepath.Join(dir, "data"), "").IsCopy(""))(t) {
+			t.Errorf("%s: the unpacked volume passes for the original at %s", commit, origin)
+		}
 	}
-	_, binary := checkout(t, *release)
+}
+
+func TestWriteReleasedBucket(t *testing.T) {
+	binary := releaseToWrite(t)
 	for name, signal := range map[string]syscall.Signal{"tiered-stopped": syscall.SIGTERM, "tiered-killed": syscall.SIGKILL} {
 		t.Run(name, func(t *testing.T) {
 			server := startS3(t)
@@ -113,7 +137,7 @@ func TestWriteReleasedBucket(t *testing.T) {
 			b.awaitCut()
 			b.stop(signal)
 			saveBucket(t, server, dir)
-			pack(t, dir, value(filepath.Abs(filepath.Join("testdata", *release, name)))(t), contents)
+			pack(t, dir, name, contents)
 		})
 	}
 }
@@ -210,8 +234,13 @@ func (b *instance) awaitCompactedCut() (newest string) {
 	return newest
 }
 
+// s3InUse is held by the test whose server the environment names.
+var s3InUse sync.Mutex
+
 // startS3 starts a server, and directs all programs that start from now on to it.
 func startS3(t *testing.T) *s3env.Server {
+	s3InUse.Lock()
+	t.Cleanup(s3InUse.Unlock)
 	server := value(s3env.Start(s3env.MinIO, t.TempDir()))(t)
 	t.Cleanup(server.Stop)
 	testutil.Must(t, s3env.Setenv(server.Endpoint))

@@ -3,52 +3,39 @@
 package compat
 
 import (
-	"context"
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
-	"time"
 
 	"kaas/cluster/sharedvolume"
 	"kaas/internal/testkit/testutil"
 )
 
-// TestClusterLayout migrates the directories of released brokers. The release must refuse the result
-// without changing it, and serve everything again after the way back.
+// TestClusterLayout migrates the directories of released brokers. A standalone broker must refuse the
+// result without changing it, and serve everything again after the way back.
 func TestClusterLayout(t *testing.T) {
-	for _, commit := range releasesToBuild(t) {
-		_, released := checkout(t, commit)
+	t.Parallel()
+	newest := newestBinary(t)
+	for _, commit := range releases(t) {
 		for _, archive := range []string{"stopped", "killed"} {
 			t.Run(commit+"/"+archive, func(t *testing.T) {
+				t.Parallel()
 				dir := unpack(t, commit, archive)
 				dirs := []string{filepath.Join(dir, "data")}
 				pool := value(sharedvolume.Open(t.Context(), sharedvolume.Options{Dirs: dirs}))(t)
 				testutil.Must(t, pool.Close())
 
 				before := readTree(t, dirs[0])
-				ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-				defer cancel()
-				out, err := exec.CommandContext(ctx, released, "broker", "--override", "log.dirs="+dirs[0],
-					"--override", "http.address=", "--override", "listeners=PLAINTEXT://127.0.0.1:0").CombinedOutput()
-				refusal := "kaas-cluster-1" // a format that the release does not know
-				if slices.Contains(laterReleases(t), commit) {
-					refusal = "was used in cluster mode"
-				}
-				if err == nil || ctx.Err() != nil || !strings.Contains(string(out), refusal) {
-					t.Errorf("the release ended with %v: %s", err, out)
-				}
+				newBroker(t, newest, dir).mustRefuse("was used in cluster mode")
 				if !maps.Equal(readTree(t, dirs[0]), before) {
-					t.Error("the release has changed the directory")
+					t.Error("the refused start has changed the directory")
 				}
 
 				node := pool.Log().Current().Incarnations[1].NodeID
 				testutil.Must(t, sharedvolume.ToStandalone(t.Context(), dirs, node, nil))
-				b := startBroker(t, released, dir)
+				b := startBroker(t, newest, dir)
 				b.mustHold(storedContents(t, commit, archive))
 				b.checkTransactions()
 			})

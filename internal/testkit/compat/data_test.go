@@ -20,6 +20,7 @@ import (
 )
 
 func TestReleasedDataOpensWhole(t *testing.T) {
+	t.Parallel()
 	binary := program(t, "KAAS_BIN")
 	for _, commit := range releases(t) {
 		for _, c := range []struct {
@@ -27,6 +28,7 @@ func TestReleasedDataOpensWhole(t *testing.T) {
 			lostPages     bool
 		}{{"stopped", "stopped", false}, {"killed", "killed", false}, {"power failure", "killed", true}} {
 			t.Run(commit+"/"+c.name, func(t *testing.T) {
+				t.Parallel()
 				dir := unpack(t, commit, c.archive)
 				if c.lostPages { // This file was never synced, so its record must come from the commit journal.
 					testutil.Must(t, os.Truncate(dir+"/data/recent-0/00000000000000000000.log", 0))
@@ -53,6 +55,7 @@ const (
 	thirdRelease  = "e7d57c8c"
 	fourthRelease = "ca74473b"
 	fifthRelease  = "a77b2171"
+	sixthRelease  = "f5eb18c5"
 )
 
 // laterReleases are those with a trash, backups and cluster mode.
@@ -70,18 +73,22 @@ func releasesWithBucket(t *testing.T) []string {
 }
 
 func TestReleasedTrashRestores(t *testing.T) {
+	t.Parallel()
 	for _, commit := range laterReleases(t) {
 		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
 			startBroker(t, program(t, "KAAS_BIN"), unpack(t, commit, "trash")).checkRemoved()
 		})
 	}
 }
 
 func TestReleasedBackupRestores(t *testing.T) {
+	t.Parallel()
 	binary := program(t, "KAAS_BIN")
 	for _, commit := range laterReleases(t) {
 		for _, archive := range []string{"stopped", "cluster-stopped"} {
 			t.Run(commit+"/"+archive, func(t *testing.T) {
+				t.Parallel()
 				dir, source := t.TempDir(), unpack(t, commit, archive)
 				run(t, dir, binary, "restore", filepath.Join(source, "backup"), "--override", "log.dirs=data")
 				b := startBroker(t, binary, dir)
@@ -95,7 +102,10 @@ func TestReleasedBackupRestores(t *testing.T) {
 }
 
 func unpack(t *testing.T, commit, archive string) (dir string) {
-	dir = t.TempDir()
+	return unpackInto(t, t.TempDir(), commit, archive)
+}
+
+func unpackInto(t *testing.T, dir, commit, archive string) string {
 	run(t, ".", "tar", "-xzf", filepath.Join("testdata", commit, archive+".tar.gz"), "--no-same-owner", "-C", dir)
 	return dir
 }

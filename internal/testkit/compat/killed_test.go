@@ -19,41 +19,47 @@ import (
 )
 
 // A killed broker leaves acknowledged records that only its commit journal has. The check, a backup
-// and an earlier release must all find them. At night that is v0.4.0, which wrote each record to its
-// segment first. In cluster mode each start is a new incarnation, which takes the partitions over
-// from the killed one.
+// and the next broker must all find them. At night that broker is the newest release, and also
+// v0.4.0, which wrote each record to its segment first. In cluster mode each start is a new
+// incarnation, which takes the partitions over from the killed one.
 func TestRecordsOfAKilledBrokerAreFound(t *testing.T) {
-	binary := program(t, "KAAS_BIN")
-	_, released := checkout(t, testutil.Size(newestRelease(t), fourthRelease))
-	for _, archive := range []string{"cluster-stopped", "stopped"} {
-		t.Run(archive, func(t *testing.T) {
-			standalone := archive == "stopped"
-			if standalone {
-				testutil.Nightly(t, "a downgrade without a clean stop")
-			}
-			dir := unpack(t, fourthRelease, archive)
-			start := func(binary string) []*instance {
-				if standalone {
-					return []*instance{startBroker(t, binary, dir)}
-				}
-				return startBrokers(t, binary, dir, withoutAPIServer(t)...)
-			}
-			stored := storedContents(t, fourthRelease, archive)
-			brokers := start(binary)
-			brokers[0].awaitLines(stored)
-			last := killWithBufferedRecord(t, dir, brokers)
-
-			run(t, dir, binary, "doctor", "data")
-			backup, restored := filepath.Join(t.TempDir(), "backup"), t.TempDir()
-			run(t, dir, binary, "backup", backup, "--override", "log.dirs=data")
-			run(t, restored, binary, "restore", backup, "--override", "log.dirs=data")
-			startBroker(t, binary, restored).mustEndWith(last)
-
-			b := start(released)[0]
-			b.awaitLines(stored)
-			b.mustEndWith(last)
-		})
+	t.Parallel()
+	successors := map[string]string{"newest": newestBinary(t)}
+	if testutil.IsNightly() {
+		successors[fourthRelease] = build(t, fourthRelease)
 	}
+	for name, successor := range successors {
+		for _, archive := range []string{"cluster-stopped", "stopped"} {
+			t.Run(name+"/"+archive, func(t *testing.T) {
+				t.Parallel()
+				checkKilledBroker(t, archive, successor)
+			})
+		}
+	}
+}
+
+func checkKilledBroker(t *testing.T, archive, successor string) {
+	binary, dir := program(t, "KAAS_BIN"), unpack(t, fourthRelease, archive)
+	start := func(binary string) []*instance {
+		if archive == "stopped" {
+			return []*instance{startBroker(t, binary, dir)}
+		}
+		return startBrokers(t, binary, dir, withoutAPIServer(t)...)
+	}
+	stored := storedContents(t, fourthRelease, archive)
+	brokers := start(binary)
+	brokers[0].awaitLines(stored)
+	last := killWithBufferedRecord(t, dir, brokers)
+
+	run(t, dir, binary, "doctor", "data")
+	backup, restored := filepath.Join(t.TempDir(), "backup"), t.TempDir()
+	run(t, dir, binary, "backup", backup, "--override", "log.dirs=data")
+	run(t, restored, binary, "restore", backup, "--override", "log.dirs=data")
+	startBroker(t, binary, restored).mustEndWith(last)
+
+	b := start(successor)[0]
+	b.awaitLines(stored)
+	b.mustEndWith(last)
 }
 
 // killWithBufferedRecord returns the last record of the topic "recent", which no segment has.

@@ -3,21 +3,16 @@
 package compat
 
 import (
-	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/coord/offsetmark"
-	"kaas/internal/testkit/harness"
 	"kaas/internal/testkit/testutil"
 	"kaas/logstore/checkpoint"
 )
@@ -33,10 +28,7 @@ func releasesWithMarks(t *testing.T) []string {
 }
 
 func TestWriteReleasedLoss(t *testing.T) {
-	if *release == "" {
-		t.Skip("make compat-release runs it")
-	}
-	_, binary := checkout(t, *release)
+	binary := releaseToWrite(t)
 	dir := t.TempDir()
 	b := startBroker(t, binary, dir)
 	b.createTopic(lossyTopic, map[string]*string{"internal.segment.bytes": new("1024")})
@@ -49,10 +41,11 @@ func TestWriteReleasedLoss(t *testing.T) {
 	b = startBroker(t, binary, dir)
 	b.checkLoss()
 	b.stop(syscall.SIGTERM)
-	pack(t, dir, value(filepath.Abs(filepath.Join("testdata", *release, "lost")))(t), nil)
+	pack(t, dir, "lost", nil)
 }
 
 func TestReleasedLossIsReported(t *testing.T) {
+	t.Parallel()
 	for _, commit := range releasesWithMarks(t) {
 		startBroker(t, program(t, "KAAS_BIN"), unpack(t, commit, "lost")).checkLoss()
 	}
@@ -79,6 +72,7 @@ func (b *instance) checkLoss() {
 }
 
 func TestReleasedOffsetMarkIsRead(t *testing.T) {
+	t.Parallel()
 	for _, commit := range releasesWithMarks(t) {
 		b := startBroker(t, program(t, "KAAS_BIN"), unpack(t, commit, "mirror-killed"))
 		var mark offsetmark.Field
@@ -97,17 +91,11 @@ func TestReleasedOffsetMarkIsRead(t *testing.T) {
 }
 
 func TestReleasedJournalIsMissed(t *testing.T) {
+	t.Parallel()
 	const half = "kaas-commit-0.journal"
 	for _, commit := range releasesWithMarks(t) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		flags := harness.Overrides("log.dirs=data", "http.address=", "listeners=PLAINTEXT://127.0.0.1:0")
-		start := exec.CommandContext(ctx, program(t, "KAAS_BIN"), append([]string{"broker"}, flags...)...)
-		start.Dir = unpack(t, commit, "killed")
-		testutil.Must(t, os.Remove(filepath.Join(start.Dir, "data", half)))
-		output, err := start.CombinedOutput()
-		cancel()
-		if start.ProcessState.ExitCode() <= 0 || !strings.Contains(string(output), half) {
-			t.Errorf("%s: a start without the journal ended with %v:\n%s", commit, err, output)
-		}
+		dir := unpack(t, commit, "killed")
+		testutil.Must(t, os.Remove(filepath.Join(dir, "data", half)))
+		newBroker(t, program(t, "KAAS_BIN"), dir).mustRefuse(half + " is missing")
 	}
 }

@@ -39,15 +39,16 @@ func releasesWithMirrors(t *testing.T) []string {
 
 // TestReleasedMirrorGoesOn upgrades the standby first, and then its source.
 func TestReleasedMirrorGoesOn(t *testing.T) {
+	t.Parallel()
 	binary := program(t, "KAAS_BIN")
 	for _, commit := range releasesWithMirrors(t) {
 		sources := []string{binary}
-		if slices.Contains(releasesToBuild(t), commit) {
-			_, released := checkout(t, commit)
-			sources = []string{released, binary}
+		if testutil.IsNightly() {
+			sources = []string{newestBinary(t), binary}
 		}
 		for _, archive := range []string{"mirror-stopped", "mirror-killed"} {
 			t.Run(commit+"/"+archive, func(t *testing.T) {
+				t.Parallel()
 				dir := unpack(t, commit, archive)
 				b := startBroker(t, binary, dir)
 				b.mustHold(storedContents(t, commit, archive))
@@ -75,6 +76,7 @@ func TestReleasedMirrorGoesOn(t *testing.T) {
 			})
 		}
 		t.Run(commit+"/backup", func(t *testing.T) {
+			t.Parallel()
 			dir, stored := t.TempDir(), unpack(t, commit, "mirror-stopped")
 			run(t, dir, binary, "restore", filepath.Join(stored, "backup"), "--override", "log.dirs=data")
 			b := startBroker(t, binary, dir)
@@ -85,10 +87,7 @@ func TestReleasedMirrorGoesOn(t *testing.T) {
 }
 
 func TestWriteReleasedMirror(t *testing.T) {
-	if *release == "" {
-		t.Skip("make compat-release runs it")
-	}
-	_, binary := checkout(t, *release)
+	binary := releaseToWrite(t)
 	for name, signal := range map[string]syscall.Signal{"mirror-stopped": syscall.SIGTERM, "mirror-killed": syscall.SIGKILL} {
 		dir := t.TempDir()
 		source := startSourceWithGaps(t, binary, filepath.Join(dir, "source"))
@@ -109,7 +108,7 @@ func TestWriteReleasedMirror(t *testing.T) {
 			run(t, dir, binary, "backup", "backup", "--override", "log.dirs=data")
 		}
 		testutil.Must(t, os.Remove(filepath.Join(dir, "source.properties")))
-		pack(t, dir, value(filepath.Abs(filepath.Join("testdata", *release, name)))(t), contents)
+		pack(t, dir, name, contents)
 	}
 }
 

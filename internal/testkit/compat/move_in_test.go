@@ -22,8 +22,8 @@ func TestMoveIn(t *testing.T) {
 	binary := program(t, "KAAS_BIN")
 	env := value(kubeenv.Start(kubeenv.Options{}))(t)
 	t.Cleanup(env.Stop)
-	commits := releases(t)
-	for i, commit := range commits {
+	usual := map[int]string{0: secondRelease, 1: newestRelease(t)} // by the index of the order
+	for _, commit := range releases(t) {
 		for j, c := range []struct{ archive, order string }{
 			{"stopped", "manifests operator broker"},
 			{"killed", "manifests broker operator"},
@@ -33,7 +33,7 @@ func TestMoveIn(t *testing.T) {
 			{"stopped", "operator installation manifests broker"},
 		} {
 			t.Run(commit+"/"+c.archive+"/"+c.order, func(t *testing.T) {
-				if (i+j)%len(commits) != 0 || j > 0 && commit != newestRelease(t) {
+				if commit != usual[j] {
 					testutil.Nightly(t, "one of many combinations of a release and an order")
 				}
 				m := newMove(t, env, "", binary, unpack(t, commit, c.archive))

@@ -23,7 +23,7 @@ import (
 func TestReleasesLeaveRemoteSegmentsAlone(t *testing.T) {
 	testutil.Nightly(t, "it builds two old releases")
 	for _, commit := range []string{firstRelease, secondRelease} {
-		_, released := checkout(t, commit)
+		released := build(t, commit)
 		t.Run(commit, func(t *testing.T) {
 			dir := unpack(t, commit, "stopped")
 			data := filepath.Join(dir, "data")

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -84,10 +85,7 @@ func (r registry) schemas() (lines []string) {
 }
 
 func TestWriteReleasedSchemas(t *testing.T) {
-	if *release == "" {
-		t.Skip("make compat-release runs it")
-	}
-	_, binary := checkout(t, *release)
+	binary := releaseToWrite(t)
 	dir := t.TempDir()
 	r := startRegistry(t, binary, dir)
 	r.register("orders-value", "AVRO", `{"type":"record","name":"Order","fields":[{"name":"n","type":"long"}]}`)
@@ -108,10 +106,11 @@ func TestWriteReleasedSchemas(t *testing.T) {
 	run(t, dir, binary, "backup", backup, "--override", "log.dirs=data")
 	r.stop(syscall.SIGKILL)
 	run(t, dir, binary, "restore", backup, "--override", "log.dirs=restored/data")
-	pack(t, dir, value(filepath.Abs(filepath.Join("testdata", *release, "schemas")))(t), contents)
+	pack(t, dir, "schemas", contents)
 }
 
 func TestReleasedSchemasAreServed(t *testing.T) {
+	t.Parallel()
 	for _, commit := range releasesWithRegistry(t) {
 		for place, usedIDs := range map[string]int{".": highestSchemaID, "restored": highestSchemaID + skippedIDs} {
 			r := startRegistry(t, program(t, "KAAS_BIN"), filepath.Join(unpack(t, commit, "schemas"), place))
@@ -120,6 +119,23 @@ func TestReleasedSchemasAreServed(t *testing.T) {
 			}
 			if id := r.register("new", "AVRO", `"boolean"`); id <= usedIDs {
 				t.Errorf("%s in %s: a new schema has id %d, want one above %d", commit, place, id, usedIDs)
+			}
+		}
+	}
+}
+
+// TestReleasedSchemaIDsAreNotUsedAgain has the marks without _schemas, from which a start would
+// make them again. Those of "restored" have been in a backup.
+func TestReleasedSchemaIDsAreNotUsedAgain(t *testing.T) {
+	t.Parallel()
+	const marks = "data/kaas-schema-ids"
+	for _, commit := range releasesWithGaps(t) {
+		for _, place := range []string{".", "restored"} {
+			dir, stored := t.TempDir(), filepath.Join(unpack(t, commit, "schemas"), place)
+			testutil.Must(t, os.CopyFS(filepath.Join(dir, marks), os.DirFS(filepath.Join(stored, marks))))
+			r := startRegistry(t, program(t, "KAAS_BIN"), dir)
+			if id := r.register("new", "AVRO", `"boolean"`); id != highestSchemaID+1 {
+				t.Errorf("%s in %s: a new schema has id %d, want %d", commit, place, id, highestSchemaID+1)
 			}
 		}
 	}

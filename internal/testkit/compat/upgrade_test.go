@@ -40,13 +40,9 @@ func (m *move) writeCluster(commit string) []*instance {
 }
 
 func TestWriteReleasedCluster(t *testing.T) {
-	if *release == "" {
-		t.Skip("make compat-release runs it")
-	}
-	_, binary := checkout(t, *release)
+	binary := releaseToWrite(t)
 	for name, signal := range map[string]syscall.Signal{"cluster-stopped": syscall.SIGTERM, "cluster-killed": syscall.SIGKILL} {
 		t.Run(name, func(t *testing.T) {
-			stored := value(filepath.Abs(filepath.Join("testdata", *release, name)))(t)
 			m := newInstallation(t, binary)
 			m.startOperator()
 			for _, b := range m.writeCluster(*release) {
@@ -59,7 +55,7 @@ func TestWriteReleasedCluster(t *testing.T) {
 				saveBucket(t, server, m.dir)
 			}
 			testutil.Must(t, os.WriteFile(filepath.Join(m.dir, "password"), []byte(m.password), 0o600))
-			pack(t, m.dir, stored, m.want)
+			pack(t, m.dir, name, m.want)
 		})
 	}
 }
@@ -76,13 +72,14 @@ func (m *move) storeMalformedDenial(b *instance) {
 
 // TestUpgrade replaces the operator and then one broker after the other, as helm upgrade does.
 func TestUpgrade(t *testing.T) {
-	newest := newestRelease(t)
-	for _, commit := range laterReleases(t) {
+	testutil.Nightly(t, "it needs the binaries of two releases")
+	// The fourth release is the last that stores a malformed ACL.
+	for _, commit := range []string{newestRelease(t), fourthRelease} {
 		t.Run(commit, func(t *testing.T) {
-			if commit != newest {
-				testutil.Nightly(t, "an upgrade that skips a release")
+			released := newestBinary(t)
+			if commit == fourthRelease {
+				released = build(t, commit)
 			}
-			_, released := checkout(t, commit)
 			m := newInstallation(t, released)
 			m.startOperator()
 			brokers := m.writeCluster(commit)

@@ -59,11 +59,13 @@ func withoutAPIServer(t *testing.T) []string {
 
 // TestReleasedVolumeOpensWhole has no API server, so the brokers know only what the volume says.
 func TestReleasedVolumeOpensWhole(t *testing.T) {
+	t.Parallel()
 	binary := program(t, "KAAS_BIN")
 	flags := withoutAPIServer(t)
 	for _, commit := range laterReleases(t) {
 		for _, archive := range []string{"cluster-stopped", "cluster-killed"} {
 			t.Run(commit+"/"+archive, func(t *testing.T) {
+				t.Parallel()
 				dir, want := unpack(t, commit, archive), storedContents(t, commit, archive)
 				for range 2 { // what the first start has written must open, too
 					brokers := startBrokers(t, binary, dir, flags...)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -59,11 +60,7 @@ const (
 )
 
 func TestWriteReleasedData(t *testing.T) {
-	if *release == "" {
-		t.Skip("make compat-release runs it")
-	}
-	_, binary := checkout(t, *release)
-	target := value(filepath.Abs(filepath.Join("testdata", *release)))(t)
+	binary := releaseToWrite(t)
 	for name, signal := range map[string]syscall.Signal{"stopped": syscall.SIGTERM, "killed": syscall.SIGKILL} {
 		dir := dirWithManifests(t)
 		b := startBroker(t, binary, dir)
@@ -73,7 +70,7 @@ func TestWriteReleasedData(t *testing.T) {
 		if name == "stopped" {
 			run(t, dir, binary, "backup", "backup", "--override", "log.dirs=data")
 		}
-		pack(t, dir, filepath.Join(target, name), contents)
+		pack(t, dir, name, contents)
 	}
 
 	dir := t.TempDir()
@@ -83,7 +80,7 @@ func TestWriteReleasedData(t *testing.T) {
 	b := startBroker(t, binary, dir)
 	b.writeRemoved(func() { testutil.Must(t, os.Remove(manifest)) })
 	b.stop(syscall.SIGTERM)
-	pack(t, dir, filepath.Join(target, "trash"), nil)
+	pack(t, dir, "trash", nil)
 }
 
 func dirWithManifests(t *testing.T) string {
@@ -93,8 +90,9 @@ func dirWithManifests(t *testing.T) string {
 	return dir
 }
 
-// pack writes everything in dir to an archive, and beside it what clients must see.
-func pack(t *testing.T, dir, stored string, contents []string) {
+// pack writes everything in dir to an archive of the release, and beside it what clients must see.
+func pack(t *testing.T, dir, archive string, contents []string) {
+	stored := value(filepath.Abs(filepath.Join("testdata", *release, archive)))(t)
 	if _, err := os.Stat(stored + ".tar.gz"); err == nil {
 		t.Fatalf("%s exists, and the data of a release is never written again", stored)
 	}
@@ -102,7 +100,18 @@ func pack(t *testing.T, dir, stored string, contents []string) {
 	if contents != nil {
 		testutil.Must(t, os.WriteFile(stored+".txt", []byte(strings.Join(contents, "\n")+"\n"), 0o644))
 	}
+	hideMachine(t, dir)
 	run(t, dir, "tar", "--owner=0", "--group=0", "--numeric-owner", "-czf", stored+".tar.gz", ".")
+}
+
+var machineIDs = regexp.MustCompile(`"(machine|device|disk)":"[^"]*"`)
+
+// hideMachine keeps the ids of the machine and its disk out of the repository.
+func hideMachine(t *testing.T, dir string) {
+	for _, file := range value(filepath.Glob(filepath.Join(dir, originFile)))(t) {
+		origin := machineIDs.ReplaceAll(value(os.ReadFile(file))(t), []byte(`"$1":"hidden"`))
+		testutil.Must(t, os.WriteFile(file, origin, 0o600))
+	}
 }
 
 func (b *instance) writeEverything(commit string) {

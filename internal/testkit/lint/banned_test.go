@@ -16,9 +16,9 @@ type ban struct {
 }
 
 var bans = []ban{
-	{pkg: "fmt", calls: []string{"Print", "Printf", "Println"}, except: []string{"cmd", "bench", "e2e", "internal/testkit/compat/surface"},
+	{pkg: "fmt", calls: []string{"Print", "Printf", "Println"}, except: []string{"cmd", "bench", "e2e"},
 		why: "rooms log with the slog.Logger that they are given"},
-	{pkg: "os", calls: []string{"Exit"}, except: []string{"cmd", "bench", "e2e", "internal/testkit/compat/surface"},
+	{pkg: "os", calls: []string{"Exit"}, except: []string{"cmd", "bench", "e2e"},
 		why: "only the program ends itself; rooms return errors or panic"},
 	{pkg: "log", calls: []string{"Print", "Printf", "Println", "Fatal", "Fatalf", "Fatalln", "Panic", "Panicf", "Panicln"}, tests: true,
 		why: "there is one logger, log/slog"},
