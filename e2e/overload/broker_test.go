@@ -4,8 +4,7 @@ package overload
 
 import (
 	"fmt"
-	"io"
-	"net/http"
+	"os"
 	"testing"
 	"time"
 
@@ -25,9 +24,15 @@ type container struct {
 func startContainer(t *testing.T, limitBytes int64, openFiles int, settings ...string) *container {
 	c := &container{t: t, cgroup: process.MemoryCgroup(t, limitBytes), clock: patchClock(t)}
 	limitFiles := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, openFiles)
+	wrapper := []string{"sh", "-c", limitFiles}
+	if os.Getenv("GOMAXPROCS") != "" {
+		// The kernel shares the cores by thread. Beside dozens of event loops, the process of the
+		// clients would get so little that the broker closes them as too slow.
+		wrapper = append(wrapper, "nice", "-n", "10")
+	}
 	c.Broker = harness.NewBroker(t, harness.Options{
 		Binary:  c.clock.binary,
-		Wrapper: c.cgroup.Command("sh", "-c", limitFiles),
+		Wrapper: c.cgroup.Command(wrapper...),
 		HTTP:    true,
 		Settings: append([]string{
 			"log.cleaner.backoff.ms=500",
@@ -35,7 +40,7 @@ func startContainer(t *testing.T, limitBytes int64, openFiles int, settings ...s
 			"socket.listen.backlog.size=2000",
 			"profiling.pprof.enable=true",
 		}, settings...),
-		Probe: func(*harness.Broker) error { return c.check("/readyz", time.Second) },
+		Probe: func(*harness.Broker) error { return check(c.HTTPAddress, "/readyz", time.Second) },
 	})
 	c.Start()
 	if found := c.metric("kaas_memory_limit_bytes"); found != limitBytes {
@@ -49,27 +54,6 @@ func (c *container) mustRun() {
 	if c.Exited() {
 		c.t.Fatal("the broker has ended")
 	}
-}
-
-// get uses a new connection, as a probe does.
-func (c *container) get(path string, timeout time.Duration) (status int, err error) {
-	client := http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	response, err := client.Get("http://" + c.HTTPAddress + path)
-	if err != nil {
-		return 0, err
-	}
-	defer response.Body.Close()
-	_, err = io.Copy(io.Discard, response.Body)
-	return response.StatusCode, err
-}
-
-// check requires the status 200 from an HTTP path.
-func (c *container) check(path string, timeout time.Duration) error {
-	status, err := c.get(path, timeout)
-	if err == nil && status != http.StatusOK {
-		return fmt.Errorf("%s: status %d", path, status)
-	}
-	return err
 }
 
 func (c *container) metric(name string) int64 {

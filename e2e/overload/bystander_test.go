@@ -17,8 +17,6 @@ const (
 	bystanderName = "bystander"
 	// requestTimeout is the Java client's default, after which it would give a request up.
 	requestTimeout = 30 * time.Second
-	// probeTimeout is that of the chart's liveness probe.
-	probeTimeout = 5 * time.Second
 )
 
 // stretched adapts a timeout or a pause to an emulated processor, which runs the loads too.
@@ -89,13 +87,4 @@ func (b *bystander) round() error {
 		return fmt.Errorf("a round took %v", b.slowest)
 	}
 	return kerr.ErrorForCode(beat.ErrorCode)
-}
-
-func (c *container) probe() error {
-	for _, path := range []string{"/healthz", "/readyz"} {
-		if err := c.check(path, stretched(probeTimeout)); err != nil {
-			return err
-		}
-	}
-	return nil
 }

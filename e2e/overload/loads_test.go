@@ -202,7 +202,7 @@ func (r *run) compaction() {
 func (r *run) browsers() {
 	for range r.factor {
 		r.repeat("console", 5*time.Second, func() error {
-			status, err := r.get("/console/topics", loadPatience)
+			status, err := get(r.HTTPAddress, "/console/topics", loadPatience)
 			if err == nil && status != http.StatusOK && status != http.StatusServiceUnavailable {
 				return fmt.Errorf("status %d", status)
 			}

@@ -197,7 +197,7 @@ func (r *run) addAllLoads() {
 // overload runs the loads that were added, beside the bystander.
 func (r *run) overload(b *bystander) {
 	r.repeat("bystander", 20*time.Millisecond, b.round)
-	r.repeat("probe", 200*time.Millisecond, r.probe)
+	r.startProbe()
 	var peakBytes, anonymousBytes, socketBytes int64
 	r.repeat("memory", 100*time.Millisecond, func() error {
 		peakBytes = max(peakBytes, r.cgroup.ChargedBytes())

@@ -44,7 +44,7 @@ func TestTenThousandActivePartitions(t *testing.T) {
 		tailBytes = max(tailBytes, int64(used))
 		return err
 	})
-	r.repeat("probe", 200*time.Millisecond, r.probe)
+	r.startProbe()
 	started := time.Now()
 	close(r.begin)
 	r.finite.Wait()
