@@ -160,9 +160,13 @@ func (r *run) destroyVolumeAtEnd(logsName string) {
 
 func (r *run) startBrokers() *run {
 	for _, b := range r.brokers {
-		b.service = r.startService(r.machine, fmt.Sprint("broker-", b.id), b.command)
+		b.start()
 	}
 	return r
+}
+
+func (b *brokerService) start() {
+	b.service = b.run.startService(b.run.machine, fmt.Sprint("broker-", b.id), b.command)
 }
 
 func (r *run) writeProperties(b *brokerService, more string) string {

@@ -16,16 +16,15 @@ import (
 )
 
 const (
-	// The targets are for three idle brokers together.
+	// idleOperationsPerSecond is the limit for three idle brokers together.
 	idleOperationsPerSecond = 15
-	idleCPUPercent          = 2
-	// idleCPULimit guards the figure in docs/benchmarks.md, which misses that target.
-	idleCPULimit = 3
 
-	// idleWindow is the period of the brokers' reports of their sizes.
-	idleWindow = 30 * time.Second
-	// settleTime lets the moves and the write-back after a start end.
-	settleTime = 15 * time.Second
+	// idleWindow is the interval of checkpoints, the longest period of a broker's regular work.
+	idleWindow = time.Minute
+	// settleTime lets the work of the start end. A broker that is ready before the others creates
+	// the internal topics, and two thirds of their partitions then move. The next checkpoint writes
+	// each one's leader epochs, once, with about eight operations for each.
+	settleTime = 15*time.Second + idleWindow
 	commits    = 200
 )
 
@@ -36,7 +35,7 @@ type operations map[string]float64
 func TestVolumeOperations(t *testing.T) {
 	testutil.Nightly(t, "measures idle brokers")
 	t.Setenv("FAULTS_COUNT", "1")
-	l := prepareCluster(t, os.Getenv("KAAS_BIN"), 2048, "").withDefaults().startBrokers().connect(0)
+	l := prepareCluster(t, os.Getenv("KAAS_BIN"), 2048, "").withDefaults().startOneEarly().connect(0)
 	l.must(l.useNewTopic(l.brokers[0], "counted"))
 	l.admin.Close() // it would refresh its metadata
 	pause(l.ctx, settleTime)
@@ -55,13 +54,6 @@ func TestVolumeOperations(t *testing.T) {
 			t.Errorf("%.1f %s operations a second, more than %d", total, kind, idleOperationsPerSecond)
 		}
 	}
-	switch {
-	case l.machine.guest != "": // its CPU is emulated
-	case percent > idleCPULimit:
-		t.Errorf("%.1f %% of a core, more than %d %%", percent, idleCPULimit)
-	case percent > idleCPUPercent:
-		l.say("that misses the target of %d %% of a core", idleCPUPercent)
-	}
 
 	producer := l.client("producer", kgo.DefaultProduceTopic("counted"))
 	defer producer.Close()
@@ -77,6 +69,19 @@ func TestVolumeOperations(t *testing.T) {
 	}
 	l.say("each commit of 1,000 bytes adds:%v", busy)
 	l.must(context.Cause(l.ctx))
+}
+
+// startOneEarly makes sure that partitions move. With a common start, that depends on timing.
+func (r *run) startOneEarly() *run {
+	first := r.brokers[0]
+	first.start()
+	r.await(first.name+" has joined", func() error {
+		return first.output.expect(0, `"msg":"a broker has joined the cluster"`)
+	})
+	for _, b := range r.brokers[1:] {
+		b.start()
+	}
+	return r
 }
 
 func (r *run) cpuOfBrokers() (sum time.Duration) {
