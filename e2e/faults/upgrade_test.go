@@ -45,9 +45,5 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 	}
 	upgrade(l.brokers[0].service)
-	// The step in upgrade.md. Anything else that the release has kept still fails the test.
-	_, err := l.machine.run(fmt.Sprintf(`cd '%s/export/data' && if [ -d kept ]; then `+
-		`find kept -name kaas-dirty -empty -delete && find kept -type d -empty -delete; fi`, l.dir))
-	l.must(err)
 	l.finish()
 }
