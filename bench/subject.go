@@ -242,7 +242,11 @@ func awaitReady(s *subject) (time.Duration, error) {
 		case took > 4*driver.Patience:
 			return took, s.explain(fmt.Errorf("not ready after %v", took))
 		}
-		time.Sleep(500 * time.Microsecond)
+		select {
+		case <-s.Exited:
+			return took, s.explain(errors.New("it ended before it was ready"))
+		case <-time.After(500 * time.Microsecond):
+		}
 	}
 }
 
