@@ -1,5 +1,5 @@
 # make help lists the targets. A machine needs Go, git and make for run, build, test and check.
-# What the other targets need stands beside them; .ci/run installs all of it.
+# What the other targets need stands beside them; .ci/run and make nightly install it.
 
 GO      ?= go
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
@@ -20,11 +20,15 @@ export CGO_ENABLED := 0
 
 # Only make lint runs vet. No test may ask a cloud's metadata address for credentials.
 TEST := env AWS_EC2_METADATA_DISABLED=true $(GO) test -vet=off
+# A suite runs its packages in turn, and shows their output at once. Name PROFILED before them, or
+# all that they import is compiled again; that package says why.
+SUITE    := $(TEST) -count=1 -v -p 1
+PROFILED := ./internal/testkit/profiled
 # With the assertions of the invariants build, too. By default each package would sleep for a second at its end.
-RACE_FLAGS := -race -tags invariants
+RACE_FLAGS := -race -pgo=off -tags invariants
 TEST_RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=50 $(TEST) $(RACE_FLAGS)
 
-.PHONY: build run check repository workflows stress bench-base test race without-race race-long lint generate e2e overload power kernels conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline fuzz-short clean FORCE
+.PHONY: build run check check-long repository workflows stress bench-base test test-long test-slow race race-long lint checklocks generate e2e overload power kernels conformance compat compat-release kubernetes kubernetes-admin pyroscope bench profile bench-compare bench-table bench-docs bench-check bench-baseline clean FORCE
 
 ## Build: ./kaas, with profile-guided optimization; the default target
 build: kaas
@@ -50,27 +54,46 @@ help:
 goflags:
 	@echo "$$GOFLAGS"
 
-# Fills the build cache for make race and bench-check. .ci/run does this while other tests wait.
-.PHONY: precompile
-precompile: bench-base
-	CGO_ENABLED=1 $(GO) list -export -test $(RACE_FLAGS) ./... >/dev/null
-
 # Tests also wait, so more packages run at once than there are cores.
 PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
 
-## Unit tests: all of them, without the race detector; TESTFLAGS=-v shows each
-test:
-	$(TEST) $(PACKAGES_AT_ONCE) $(TESTFLAGS) ./...
+# The targets of tests take RUN=PATTERN, and those of unit tests also PKG='./broker ./netio'.
+# Make must not expand a dollar sign in RUN.
+CHOSEN_TESTS = $(if $(value RUN),-run '$(value RUN)') $(TESTFLAGS)
+# The slowest packages start first, so that none runs alone at the end.
+UNIT_TESTS   = $(PACKAGES_AT_ONCE) $(CHOSEN_TESTS) $(or $(PKG),./server ./mirror ./...)
 
-without-race: test
+# $(call packages_with_tag,TAG) lists the packages that have a test with this build tag.
+packages_with_tag = $(shell grep -rlE '^//go:build $(1)\b' --include='*_test.go' . | xargs -n 1 dirname | sort -u)
+
+## Unit tests: all but the slow ones; TESTFLAGS=-v shows each
+test:
+	$(TEST) -short $(UNIT_TESTS)
+
+## Unit tests: all of them; with KAAS_NIGHTLY=1 at full size
+test-long:
+	$(TEST) -timeout 2h $(UNIT_TESTS)
+
+# The names are taken from the source, because go test cannot select what -short skips.
+# make repository runs the tests of internal/testkit/lint.
+SLOW_FILES = $(shell grep -rlw --include='*_test.go' --exclude-dir=lint SkipIfShort $(or $(DIRS),.))
+SLOW_TESTS = $(shell awk '/^func / { name = $$2 } /SkipIfShort/ { print name }' $(SLOW_FILES) | \
+  grep -oE '^Test\w+' | sort -u | paste -sd '|')
+## Unit tests: only the slow ones; DIRS='./logstore ./mirror' takes those below these folders
+test-slow:
+	$(TEST) $(PACKAGES_AT_ONCE) $(TESTFLAGS) -run '^($(SLOW_TESTS))$$' $(PROFILED) $(sort $(dir $(SLOW_FILES)))
 
 # Needs a C compiler.
 ## Unit tests: all but the slow ones, under the race detector
 race:
-	$(TEST_RACE) -short $(PACKAGES_AT_ONCE) $(TESTFLAGS) ./...
+	$(TEST_RACE) -short $(UNIT_TESTS)
+
+## Unit tests: all of them under the race detector; with KAAS_NIGHTLY=1 at full size
+race-long:
+	$(TEST_RACE) -timeout 2h $(UNIT_TESTS)
 
 # A test 20 times under CPU load: make stress PKG=./broker RUN=TestVisibleMeansDurable
-# With TAGS=e2e the test gets the built binary. Make must not expand a dollar sign in RUN.
+# With TAGS=e2e the test gets the built binary.
 COUNT ?= 20
 ## Unit tests: one test 20 times under CPU load: PKG=./broker RUN=TestName
 stress: export STRESS_RUN := $(value RUN)
@@ -78,29 +101,28 @@ stress: $(if $(TAGS),build kaas-bench)
 	@$(if $(TAGS),KAAS_BIN=$(abspath kaas)) tools/stress '$(PKG)' "$$STRESS_RUN" '$(COUNT)' \
 	  $(TEST) -tags '$(TAGS)' $(TESTFLAGS)
 
-## Unit tests: all of them at full size, under the race detector
-race-long:
-	KAAS_NIGHTLY=1 $(TEST_RACE) -timeout 2h $(TESTFLAGS) ./...
-
 .PHONY: shared-writes
 ## Unit tests: count the locks and atomic variables that all event loops write
 shared-writes:
 	internal/testkit/sharedwrites/run $(TEST) -v $(TESTFLAGS)
 
-# All that can be checked without running a broker, the quickest first.
-## Checks: help, workflows, scripts, repository, lint, deadcode and gosec
-check: help workflows scripts repository lint deadcode gosec
+# What CI checks without running a broker, the quickest first.
+## Checks: help, workflows, scripts, repository, typecheck and lint
+check: help workflows scripts repository typecheck lint
+
+## Checks: the slower analyses checklocks, deadcode and gosec
+check-long: checklocks deadcode gosec
 
 .PHONY: scripts
-## Checks: shellcheck on the scripts of the test image and of shared-writes
+## Checks: shellcheck on the scripts of CI, of the test image and of shared-writes
 scripts:
 	shellcheck --source-path=SCRIPTDIR deploy/test-image/assemble deploy/test-image/scripts/*
-	shellcheck internal/testkit/sharedwrites/run
+	shellcheck internal/testkit/sharedwrites/run .ci/run .ci/nightly .ci/install .ci/cases .ci/*.sh
 
-GENERATED = -count=1 -run TestGenerated ./internal/testkit/docs ./cmd/kaas
+GENERATED = -count=1 -run TestGenerated $(PROFILED) ./internal/testkit/docs ./cmd/kaas
 ## Checks: the rules of the repository, and whether generated files are current
 repository:
-	$(TEST) -count=1 ./internal/testkit/lint
+	$(TEST) -count=1 $(PROFILED) ./internal/testkit/lint
 	$(TEST) $(GENERATED)
 
 ## Checks: actionlint on the GitHub workflows
@@ -116,6 +138,7 @@ TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,containers,faults,py
 
 # The other systems of make dist, which lack some system calls of Linux on amd64.
 .PHONY: typecheck
+## Checks: the types for Linux on arm64, macOS and Windows
 typecheck: bin/typecheck
 	GOOS=linux GOARCH=arm64 bin/typecheck ./...
 	GOOS=darwin GOARCH=arm64 bin/typecheck ./cmd/kaas
@@ -126,16 +149,16 @@ bin/typecheck: tools/go.mod tools/go.sum $(wildcard tools/internal/typecheck/*.g
 	@touch $@
 
 # The analyzers spend much of their time in the garbage collector.
-lint gosec: export GOGC = 400
-lint gosec: export GOMEMLIMIT = 4GiB
+lint checklocks gosec: export GOGC = 400
+lint checklocks gosec: export GOMEMLIMIT = 4GiB
 
 # ST1005: error texts that go to clients are Kafka's, which begin with capitals. This is a flag because
 # staticcheck ignores its configuration file in a checkout below the user's cache directory.
 STATICCHECK = $(abspath bin/staticcheck) -checks inherit,-ST1005
 
-# gofmt, a tidy go.mod, vet, staticcheck, checklocks; versions are pinned in tools/go.mod.
-## Checks: gofmt, go mod tidy, vet, staticcheck and checklocks
-lint: typecheck bin/staticcheck bin/checklocks
+# The versions of the linters are pinned in tools/go.mod.
+## Checks: gofmt, go mod tidy, vet and staticcheck
+lint: bin/staticcheck
 	@unformatted="$$(gofmt -l . )"; test -z "$$unformatted" || { echo "not gofmt'd:"; echo "$$unformatted"; exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) vet -tags $(TEST_TAGS),guardtest ./...
@@ -145,12 +168,19 @@ lint: typecheck bin/staticcheck bin/checklocks
 	$(STATICCHECK) -tags $(TEST_TAGS),guardtest ./...
 	cd tools/dist && $(STATICCHECK) ./...
 	cd tools && $(STATICCHECK) ./...
-	# Annotated locks only: checklocks also guesses, from how often a lock is held.
+
+bin/staticcheck: tools/go.mod tools/go.sum
+	$(GO) -C tools build -o $(abspath $@) honnef.co/go/tools/cmd/staticcheck
+	@touch $@
+
+# Annotated locks only: checklocks also guesses, from how often a lock is held.
+## Checks: that each field with +checklocks is used under its lock
+checklocks: bin/checklocks
 	$(GO) vet -vettool=$(abspath bin/checklocks) -inferred=false ./...
 
-bin/staticcheck bin/checklocks &: tools/go.mod tools/go.sum
-	$(GO) -C tools build -o $(abspath bin)/ honnef.co/go/tools/cmd/staticcheck gvisor.dev/gvisor/tools/checklocks/cmd/checklocks
-	@touch bin/staticcheck bin/checklocks
+bin/checklocks: tools/go.mod tools/go.sum
+	$(GO) -C tools build -o $(abspath $@) gvisor.dev/gvisor/tools/checklocks/cmd/checklocks
+	@touch $@
 
 ## Build: docs/reference and deploy/crds, from the code
 generate:
@@ -159,62 +189,61 @@ generate:
 # The built binary, driven by kcat, Apache Kafka's tools, clients and Streams (Java and Maven) and franz-go.
 ## End-to-end tests: the binary against real clients and against Apache Kafka
 e2e: build
-	KAAS_BIN=$(abspath kaas) $(TEST) -tags e2e -count=1 -v -timeout 20m ./e2e/...
+	KAAS_BIN=$(abspath kaas) $(SUITE) -tags $(or $(TAGS),e2e) -timeout 20m $(CHOSEN_TESTS) \
+	  $(PROFILED) $(or $(PKG),$(call packages_with_tag,e2e))
 
 # All loads at once against the built binary in a memory cgroup. Needs root and amd64.
 ## End-to-end tests: all loads at once under a memory limit
 overload: build
-	KAAS_BIN=$(abspath kaas) $(TEST) -tags overload -count=1 -v -timeout 30m $(TESTFLAGS) ./e2e/overload
+	KAAS_BIN=$(abspath kaas) $(SUITE) -tags overload -timeout 30m $(CHOSEN_TESTS) $(PROFILED) ./e2e/overload
 
 # Power failures below the built binary, on ext4 and XFS. Needs root, /dev/fuse, loop devices and xfsprogs.
 ## End-to-end tests: power failures on ext4 and XFS
 power: build
-	KAAS_BIN=$(abspath kaas) $(TEST) -tags power -count=1 -v -timeout 20m ./e2e/power
+	KAAS_BIN=$(abspath kaas) $(SUITE) -tags power -timeout 20m $(PROFILED) ./e2e/power
 
 # Failed writes and power failures below Debian's kernels, in QEMU. It runs one case, and make nightly-kernels all.
 # Needs Debian 12 on amd64, root, /dev/fuse, qemu-system-x86, busybox-static, kmod, xz-utils and xfsprogs.
 ## End-to-end tests: a failed write under Debian's kernel, in QEMU
 kernels: build
-	KAAS_BIN=$(abspath kaas) $(TEST) -tags power,kernels -count=1 -v -timeout 1h -run '^TestKernel' $(TESTFLAGS) ./e2e/power
+	KAAS_BIN=$(abspath kaas) $(SUITE) -tags power,kernels -timeout 1h -run '^TestKernel' $(TESTFLAGS) $(PROFILED) ./e2e/power
 
 # Apache Kafka's Java protocol classes and admin client against the built binary, the latter also against Apache Kafka.
 ## End-to-end tests: Kafka's Java protocol classes and admin client
 conformance: build
-	KAAS_BIN=$(abspath kaas) $(TEST) -tags conformance -count=1 -v -timeout 20m ./e2e/...
+	KAAS_BIN=$(abspath kaas) $(SUITE) -tags conformance -timeout 20m $(PROFILED) ./e2e
 
-# The two promises: the interface of the released commits stays, and their data opens. Needs the git history.
-# It builds only the newest release, and make nightly-compat all.
+# The two promises: the interface of the released commits stays, and their data opens.
+# With KAAS_NIGHTLY=1 some tests run the binaries of releases, which they build from the git history.
+RELEASED_BIN = $(if $(KAAS_NIGHTLY),bench-base)
+COMPAT_TEST  = KAAS_BIN=$(abspath kaas) KAAS_RELEASED_BIN=$(abspath bin/base/kaas) $(SUITE) -timeout 1h
 ## End-to-end tests: the interface and the data of earlier releases
-compat: build bin/apidiff
-	KAAS_BIN=$(abspath kaas) APIDIFF_BIN=$(abspath bin/apidiff) $(TEST) -tags compat -count=1 -v -timeout 20m ./internal/testkit/compat
+compat: build $(RELEASED_BIN)
+	$(COMPAT_TEST) -tags compat -parallel 6 $(CHOSEN_TESTS) $(PROFILED) ./internal/testkit/compat
 
 # Adds a released commit to those that make compat checks: make compat-release COMMIT=f4f0cdf
 compat-release:
 	@test -n '$(COMMIT)' || { echo "usage: make compat-release COMMIT=<hash>"; exit 2; }
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" $(TEST) -tags compat,kubernetes -count=1 -run TestWriteReleased ./internal/testkit/compat -release '$(COMMIT)'
-
-bin/apidiff: tools/apidiff/go.mod tools/apidiff/go.sum
-	$(GO) -C tools/apidiff build -o $(abspath $@) golang.org/x/exp/cmd/apidiff
-	@touch $@
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" $(SUITE) -tags compat,kubernetes -run TestWriteReleased $(PROFILED) ./internal/testkit/compat -release '$(COMMIT)'
 
 # The store, the operator, the chart and cluster mode with its faults, against a real API server; e2e/kubernetes/build
 # gets it. The fault tests mostly wait, so more of them run at once than there are cores.
-KUBERNETES_PACKAGES = $(shell grep -rlE '^//go:build kubernetes' --include='*_test.go' . | xargs -n 1 dirname | sort -u)
 ## Cluster mode tests: the store, the operator and brokers against a real API server
 kubernetes: build
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(TEST) -tags kubernetes -count=1 -v -p 1 -parallel 6 -timeout 20m $(KUBERNETES_PACKAGES)
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(SUITE) -tags kubernetes -parallel 6 -timeout 20m \
+	  $(CHOSEN_TESTS) $(PROFILED) $(or $(PKG),$(call packages_with_tag,kubernetes))
 
 # The tests of Kafka's admin tools and admin client again, with broker and operator in cluster mode.
 ## Cluster mode tests: the admin tests of e2e and conformance again
 kubernetes-admin: build
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) KAAS_E2E_TARGET=cluster $(TEST) -tags e2e,conformance -count=1 -v -timeout 20m \
-	  -run '^Test(AdminTools|AdminToolOptions|UserTools|AuditedLifeOfAUser|AdminClientAnswersAsKafka|Conformance|UserInterfaceTraffic|PipelinedAsOneByOne|SlowOperatorKeepsTheOrder)$$|^TestAnswersAsKafka$$/^(admin|configs_and_quotas)$$' ./e2e
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) KAAS_E2E_TARGET=cluster $(SUITE) -tags e2e,conformance -timeout 20m \
+	  -run '^Test(AdminTools|AdminToolOptions|UserTools|AuditedLifeOfAUser|AdminClientAnswersAsKafka|Conformance|UserInterfaceTraffic|PipelinedAsOneByOne|SlowOperatorKeepsTheOrder)$$|^TestAnswersAsKafka$$/^(admin|configs_and_quotas)$$' $(PROFILED) ./e2e
 
 # The built binary pushes its profiles to a real Pyroscope server. The first time
 # on a machine that is built for about 3 minutes, see e2e/pyroscope/build.
 ## End-to-end tests: profiles pushed to a real Pyroscope server
 pyroscope: build
-	bin="$$(e2e/pyroscope/build)" && PYROSCOPE_BIN="$$bin/pyroscope" KAAS_BIN=$(abspath kaas) $(TEST) -tags pyroscope -count=1 -v -timeout 10m ./e2e/pyroscope
+	bin="$$(e2e/pyroscope/build)" && PYROSCOPE_BIN="$$bin/pyroscope" KAAS_BIN=$(abspath kaas) $(SUITE) -tags pyroscope -timeout 10m $(PROFILED) ./e2e/pyroscope
 
 # kaas bench runs this program for all its commands except load and frames.
 kaas-bench: FORCE
@@ -278,14 +307,6 @@ bench-base:
 # would compile every package again.
 bin/kaas-valgrind: FORCE
 	$(BUILD) -ldflags=-w -o $@ ./cmd/kaas
-
-# Each fuzz target for a few seconds; FUZZTIME=10m for a night.
-FUZZTIME ?= 5s
-fuzz-short:
-	@set -e; for package in $$($(GO) list ./...); do \
-	  for target in $$($(TEST) -list '^Fuzz' $$package | grep '^Fuzz' || true); do \
-	    echo "$$package $$target"; $(TEST) -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
-	  done; done
 
 ## Build: remove the binaries, bin/ and dist/
 clean:

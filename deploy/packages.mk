@@ -74,4 +74,4 @@ bin/dist: FORCE
 ## End-to-end tests: install each kind of package, then produce and consume
 packages:
 	$(GO) -C tools/dist test -vet=off ./...
-	$(TEST) -tags packages -count=1 -v -timeout 20m ./e2e/packages
+	$(SUITE) -tags packages -timeout 20m $(PROFILED) ./e2e/packages

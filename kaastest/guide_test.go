@@ -55,7 +55,8 @@ func TestExampleOfTheGuideInAnotherModule(t *testing.T) {
 	})
 	testutil.Must(t, err)
 	testutil.Must(t, os.WriteFile(overlay, files, 0o600))
-	run(root, "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, "./shop")
+	run(root, "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", shop+"/",
+		"./internal/testkit/profiled", "./shop")
 	output := run(shop, binary, "-test.v")
 	if !strings.Contains(output, "--- PASS: Test_shop") {
 		t.Errorf("the example did not run:\n%s", output)

@@ -10,7 +10,7 @@ containers: container-images
 	e2e/kafka/fetch >/dev/null
 	clients="$$(e2e/containers/fetch)" && CONTAINER_CLIENTS="$$clients" \
 	  NODE_IMAGES=$(abspath bin/container-images) NODE_LOGS=$(abspath bin/container-logs) \
-	  $(TEST) -tags containers -count=1 -v -timeout 15m -exec $(abspath e2e/containers/engine) $(TESTFLAGS) ./e2e/containers
+	  $(SUITE) -tags containers -timeout 15m -exec $(abspath e2e/containers/engine) $(TESTFLAGS) $(PROFILED) ./e2e/containers
 
 container-images: TEST_IMAGE_FILE = bin/container-images/kaas-test.tar
 container-images: test-image

@@ -11,4 +11,4 @@ FUZZ_MINIMIZE ?= 20ms
 fuzz: export FUZZ_PATTERN := $(value FUZZ)
 fuzz:
 	@tools/fuzz "$$FUZZ_PATTERN" $(FUZZ_TIME) \
-	  $(TEST) -parallel $(FUZZ_WORKERS) -fuzzminimizetime $(FUZZ_MINIMIZE)
+	  $(TEST) -pgo=off -parallel $(FUZZ_WORKERS) -fuzzminimizetime $(FUZZ_MINIMIZE)

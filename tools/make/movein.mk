@@ -3,5 +3,5 @@
 .PHONY: move-in
 
 ## Cluster mode tests: released brokers move into cluster mode, and released clusters upgrade
-move-in: build
-	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_BIN=$(abspath kaas) $(TEST) -tags compat,kubernetes -count=1 -v -timeout 1h -run 'TestMoveIn|TestUpgrade' ./internal/testkit/compat
+move-in: build $(RELEASED_BIN)
+	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" $(COMPAT_TEST) -tags compat,kubernetes -run 'TestMoveIn|TestUpgrade' $(PROFILED) ./internal/testkit/compat

@@ -2,5 +2,5 @@
 .PHONY: sshfs
 ## Cluster mode tests: the fence and takeovers on two caching mounts
 sshfs:
-	e2e/sshfs/run $(TEST) -count=1 -v ./internal/vfs ./cluster/assignment ./cluster/sharedvolume
-	e2e/sshfs/run $(TEST) -count=1 -v -run TestTransfersOnTwoMounts ./logstore
+	e2e/sshfs/run $(SUITE) $(PROFILED) ./internal/vfs ./cluster/assignment ./cluster/sharedvolume
+	e2e/sshfs/run $(SUITE) -run TestTransfersOnTwoMounts $(PROFILED) ./logstore
