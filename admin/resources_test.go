@@ -326,6 +326,7 @@ func (s *batchCounter) DeleteAll(ctx context.Context, deletions []meta.Deletion)
 }
 
 func TestManyResourcesAreBatchedAndPaged(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	h := newHarness(t, harnessOptions{quiet: true})
 	store := &batchCounter{ResourceStore: h.store}

@@ -117,6 +117,7 @@ func processSettings(t *testing.T) string {
 // The brokers run in a new process, because whatever the first broker of a process starts or
 // changes would go unnoticed after it. signal.Notify shows as a goroutine.
 func TestTwentyBrokersLeaveTheProcessAsItWas(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const childVariable, brokers = "KAAS_TEST_TWENTY_CHILD", 20
 	if os.Getenv(childVariable) == "" {
 		t.Parallel()

@@ -61,6 +61,7 @@ func writesLog(op vfs.Op) bool {
 
 // A log with buffered bytes answers each read as its twin does, whose file has everything.
 func TestReadsDoNotDependOnWhereTheBytesAre(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, network := range []bool{false, true} {
 		memory := budget.New(1 << 30)

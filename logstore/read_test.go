@@ -102,6 +102,7 @@ func TestReadBounds(t *testing.T) {
 // TestPinnedReaders holds slices over many rolls, deletions and remappings and looks at their bytes again; other readers
 // walk meanwhile from wherever the log starts. -race and SIGBUS are the judges too.
 func TestPinnedReaders(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	h := start(t, func(o *Options) { o.InMemory, o.Dirs = true, []string{"/data"} })
 	p := h.partition("a", func(c *Config) {

@@ -130,6 +130,7 @@ func TestBatchOfAFailedCommitIsDurableIfAStartKeepsIt(t *testing.T) {
 }
 
 func TestJournalIsKeptOverAFailureAtEachStepOfTheCopy(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for step, reached := int64(1), true; reached; step++ {
 		d := newUnwrittenDisk(t)

@@ -199,6 +199,7 @@ func verifyVolume(t *testing.T, p *Partition, clients []*client) error {
 // TestExactlyOnceOnASmallVolume: a volume that is full most of the time, because retention makes little room, and clients that send
 // again what failed, or what they did not wait for, over kills, power failures and clean stops: no value twice, none lost.
 func TestExactlyOnceOnASmallVolume(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	seed := testutil.SeedOr(t, *volumeSeed)
 	t.Logf("seed %d (-volume.seed)", seed)

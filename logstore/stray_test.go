@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kaas/codec/batch"
+	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
 	"kaas/logstore/layout"
@@ -50,6 +51,7 @@ func (h *harness) ensureID(topic string, id [16]byte) *Partition {
 // TestStrayComesBack: a partition that was set aside is what it was when its topic id is asked for again, at once and after a
 // stop or a kill; another id leaves it where it is.
 func TestStrayComesBack(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	long := strings.Repeat("x", 240) // its name is cut in the name of the directory
 	for _, topic := range []string{"t", long} {

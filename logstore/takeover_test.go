@@ -294,6 +294,7 @@ func takeOverWhile(t *testing.T, step int, journalBytes int64, act func(*testing
 // TestTakeoverInsideAnOperation takes over before each operation of a compaction and of a deletion in turn.
 // The source has a linked segment itself.
 func TestTakeoverInsideAnOperation(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	m := memoryVolume(t)
 	var armed atomic.Bool

@@ -8,11 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kaas/internal/testkit/testutil"
 	"kaas/logstore/layout"
 	"kaas/mirror/report"
 )
 
 func TestCopyWithADamagedSegmentStops(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 2, "segment.bytes=1048576")
 	large := strings.Repeat("x", 300_000) // as key and value, so a segment takes one

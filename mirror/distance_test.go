@@ -49,6 +49,7 @@ func (p *pair) makeBusy() {
 }
 
 func TestDistantBacklogComesOverSeveralConnections(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newDistantPair(t)
 	p.makeBusy()
 	if n := p.link.fetchConnections(); n != distantFetchers {
@@ -60,6 +61,7 @@ func TestDistantBacklogComesOverSeveralConnections(t *testing.T) {
 }
 
 func TestEachConnectionFindsASourceThatWasSetBack(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newDistantPair(t)
 	snapshot := p.snapshotSource()
 	p.link.forgetFetches()
@@ -77,6 +79,7 @@ func TestEachConnectionFindsASourceThatWasSetBack(t *testing.T) {
 }
 
 func TestAllConnectionsFollowABrokerToItsNewAddress(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newDistantPair(t)
 	p.makeBusy()
 	moved := newLink(t, p.source.address)

@@ -56,6 +56,7 @@ func TestPlannedPromotionKeepsAGapThatTheSourceHasNotPassed(t *testing.T) {
 }
 
 func TestGapReachesTheEndOfAChain(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 1)
 	p.source.produce("t", 0, "a", "b")

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/testutil"
 	"kaas/mirror/report"
 )
 
@@ -42,6 +43,7 @@ func (p *pair) expectGroupWarning(text string) {
 }
 
 func TestGroupFollowsTheSourceBothWays(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := pairWithRecords(t)
 	p.addSecondTopic()
 	want := map[string]int64{"reset": 1, "deleted": -1, "again": 2, "single": -1, "moved": 5, "excluded": 5}
@@ -112,6 +114,7 @@ func TestOffsetsOutliveTheSourcesTopic(t *testing.T) {
 }
 
 func TestOffsetsThatTheSourceHasLostAreKept(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := pairWithRecords(t)
 	p.source.commit("g", "t", 4)
 	p.expectCommitted("g", 4, 0)
@@ -129,6 +132,7 @@ func TestOffsetsThatTheSourceHasLostAreKept(t *testing.T) {
 
 // A broker without a source stores offsets as v0.4.0 did.
 func TestOffsetsWithoutAnAuthor(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := pairWithRecords(t)
 	p.whileCopyIsDown(func() {
 		earlier := startBrokerIn(t, p.copy.dir)

@@ -88,6 +88,7 @@ func recreateBelowGroups(t *testing.T, p *pair) {
 
 // The topic keeps its id, and has other records from offset 6 on.
 func TestOffsetsDoNotReachARestoredSourcesNewRecords(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := pairWithRecords(t)
 	snapshot := p.snapshotSource()
 	p.source.produce("t", 0, "g", "h", "i", "j")

@@ -79,6 +79,7 @@ func TestGroupOffsetsAreCopied(t *testing.T) {
 }
 
 func TestGroupThatHasMovedIsNotSetBack(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := pairWithRecords(t)
 	p.source.commit("g", "t", 2)
 	p.expectCommitted("g", 2, 0)

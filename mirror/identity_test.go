@@ -39,6 +39,7 @@ func (p *pair) deleteAtSource() {
 }
 
 func TestSourceWithoutTopicIDsIsCopied(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPairWithoutIDs(t)
 	p.source.produce("t", 0, "c")
 	p.source.trim("t", 0, 1)

@@ -177,6 +177,7 @@ func (p *pair) awaitNoLoss() {
 }
 
 func TestCopyThatIsBehindALossKeepsItsRecords(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newSegmentedPair(t)
 	p.cut()
 	p.source.produce("t", 0, "in neither cluster")
@@ -192,6 +193,7 @@ func TestCopyThatIsBehindALossKeepsItsRecords(t *testing.T) {
 }
 
 func TestNewCopyIgnoresAnEarlierLoss(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newSegmentedPair(t)
 	p.loseAtSource(firstSegmentFiles)
 	p.resumeSource()
@@ -228,6 +230,7 @@ func TestLossAtTheEndOfACopyIsNoCompaction(t *testing.T) {
 }
 
 func TestSecondLossNamesNoSkippedOffsetAsKept(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newSegmentedPair(t)
 	p.cut()
 	large := strings.Repeat("y", 300_000)

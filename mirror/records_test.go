@@ -118,6 +118,7 @@ func TestForcedPromotionWithoutASource(t *testing.T) {
 }
 
 func TestLogStartIsFollowed(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 2)
 	batching := p.source.newClient(kgo.ManualFlushing())
@@ -299,6 +300,7 @@ func TestCompactedPartitionThatWasBehind(t *testing.T) {
 }
 
 func TestRateIsBounded(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 1)
 	const batches, batchBytes, rate = 20, 50_000, 1_000_000

@@ -48,6 +48,7 @@ func TestNoClientAutoCreatesAMirroredName(t *testing.T) {
 }
 
 func TestAutoCreationWithoutTheSource(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 1)
 	p.link.leadTo("")

@@ -23,6 +23,7 @@ func TestSourceThatRefusesSessions(t *testing.T) {
 }
 
 func TestEvictedSessionIsReplaced(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 2)
 	p.startCopy()

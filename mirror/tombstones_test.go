@@ -94,6 +94,7 @@ func (p *pair) awaitCopyEnd(end int64) {
 }
 
 func TestRaisedRetentionCountsOnceTheCopyHasCaughtUp(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 1, "cleanup.policy=compact", "delete.retention.ms=0")
 	p.source.produce("t", 0, "a")

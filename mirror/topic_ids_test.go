@@ -57,6 +57,7 @@ func TestCopyHasTheSourcesIDAlsoTheSecondTime(t *testing.T) {
 }
 
 func TestCopyLeavesItsIDToTheTrash(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 1)
 	p.source.create("other", 1)

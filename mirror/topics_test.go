@@ -20,6 +20,7 @@ import (
 )
 
 func TestSettingsAndPartitionsAreCopied(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t, "log.retention.ms=-1", "message.max.bytes=5000000", "log.message.timestamp.type=LogAppendTime")
 	p.source.create("t", 1, "segment.ms=60000", "flush.messages=1000", "compression.type=zstd")
 	p.source.create("unwanted", 1)
@@ -139,6 +140,7 @@ func TestBrokerThatMirrorsItself(t *testing.T) {
 }
 
 func TestSourceTopicThatIsGoneOrAnother(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 1)
 	p.source.produce("t", 0, "a")
@@ -174,6 +176,7 @@ func TestSourceTopicThatIsGoneOrAnother(t *testing.T) {
 }
 
 func TestLowProducerIDsRefuseMirroring(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 1)
 	old := startBroker(t)
@@ -201,6 +204,7 @@ func TestLowProducerIDsRefuseMirroring(t *testing.T) {
 }
 
 func TestWrongAddressIsOneMessageAndNeedsNoRestart(t *testing.T) {
+	testutil.SkipIfShort(t)
 	p := newPair(t)
 	p.source.create("t", 3)
 	p.startCopy()

@@ -64,6 +64,7 @@ func referringSchemas() []referring {
 }
 
 func TestWaitingRegistrationsHoldOnlyWhatIsCounted(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const clients = 24
 	for _, c := range referringSchemas() {
 		synctest.Test(t, func(t *testing.T) {
@@ -171,6 +172,7 @@ func TestAnInheritedTextIsCounted(t *testing.T) {
 }
 
 func TestTransitiveChecksKeepVersionsInFreeMemory(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const versions = 100
 	for schemaType, pattern := range map[format.Type]string{
 		format.Avro: `{"type":"record","name":"R","doc":"%d","fields":[` +

@@ -122,6 +122,7 @@ func hangingBucket() objstore.Store {
 }
 
 func TestRestartDoesNotHideTheAgeOfTheBackup(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c := startArchiving(t, dir, &membucket.Store{})
@@ -158,6 +159,7 @@ func TestDeniedAccessStopsOnlyAnEmptyVolume(t *testing.T) {
 }
 
 func TestBucketThatHangsStopsNothing(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	dir := t.TempDir()
 	startIn(t, dir).end()

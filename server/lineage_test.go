@@ -87,6 +87,7 @@ func outcomeOfStart(t *testing.T, s *Server) (outcome, reason string) {
 // The states newer and clone both continue older. A broker serves and backs up, serves while its
 // backup is refused, waits for another volume, or stops.
 func TestVolumeBucketAndKubernetes(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const table = `
 		volume  kubernetes                empty   foreign older   newer   clone
 		empty   empty                     serves  stops   stops   stops   stops

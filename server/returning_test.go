@@ -226,6 +226,7 @@ func TestInstructionsMeanAnEmptyTopic(t *testing.T) {
 }
 
 func TestReturningManifestGetsTheLastOfSeveralTopics(t *testing.T) {
+	testutil.SkipIfShort(t)
 	c := newCheckout(t)
 	c.removeToTrash()
 	newer := c.fill("orders", 1, keptForEver)
@@ -257,6 +258,7 @@ func TestTopicThatAClientHasReplacedDoesNotExpire(t *testing.T) {
 }
 
 func TestSetAsideTopicKeepsItsOffsetsFromANewOne(t *testing.T) {
+	testutil.SkipIfShort(t)
 	c := newCheckout(t)
 	c.whileStopped(c.remove)
 	newer := c.fill("orders", 1, keptForEver)

@@ -146,6 +146,7 @@ func TestDerivedKeysStayOutOfTheSpec(t *testing.T) {
 }
 
 func TestOlderFileBringsNoPasswordBack(t *testing.T) {
+	testutil.SkipIfShort(t)
 	s := newShop(t, "leaked", shopManifest)
 	older := []string{shopManifest, s.settledFile(), releasedFile(t, "leaked", "leaked", true), releasedFile(t, "leaked", "leaked", false)}
 	s.alter("leaked-too")

@@ -162,6 +162,7 @@ func TestTieredTopicIsReadFromTheBucket(t *testing.T) {
 }
 
 func TestHangingBucketHoldsUpOnlyRemoteReads(t *testing.T) {
+	testutil.SkipIfShort(t)
 	b := startTiered(t)
 	b.produceAndEvict(20)
 	held := make(chan struct{})

@@ -182,6 +182,7 @@ func (s aroundSwap) UpdateWithStatus(ctx context.Context, object meta.Object) (m
 }
 
 func TestCrashDuringReplacement(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	dir, crashed := t.TempDir(), make(chan string, 16)
 	s := &subject{configured: startIn(t, dir)}

@@ -68,6 +68,7 @@ spec:
 }
 
 func TestDenyWithoutAnAuthorizerEndsEveryLogin(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	jwks, token := tokenIssuer(t)
 	s, certificate := startWithEveryLogin(t, jwks)

@@ -262,6 +262,7 @@ func TestFailedBackupLeavesAWholeOne(t *testing.T) {
 }
 
 func TestRestoreCanBeRepeated(t *testing.T) {
+	testutil.SkipIfShort(t)
 	f, second := newFixture(t), newFixture(t)
 	testutil.Must(t, os.Rename(filepath.Join(second.data, "orders-0"), filepath.Join(second.data, "orders-1")))
 	f.LogDirs = []string{f.data, second.data}

@@ -47,6 +47,7 @@ func largeBatches(from, to int64) (content []byte) {
 }
 
 func TestLargeObjectIsRestoredInRanges(t *testing.T) {
+	testutil.SkipIfShort(t)
 	b, content := newFilledBucket(t), largeBatches(0, 2*restoreRangeBytes>>20)
 	id := b.seal(bucket.SegmentSource{}, content)
 	testutil.Must(t, b.commit())
@@ -102,6 +103,7 @@ func TestSmallObjectsAreRestoredManyAtATime(t *testing.T) {
 }
 
 func TestPacksOfARoundAreSentTogether(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const uploads = 8
 	f := newFixture(t)
 	a := archive(t, nil, f.data)

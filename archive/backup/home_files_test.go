@@ -14,6 +14,7 @@ import (
 )
 
 func TestBackupHasOnlyWhatTheBrokerReadsOfResources(t *testing.T) {
+	testutil.SkipIfShort(t)
 	f := newFixture(t)
 	want := []string{
 		"resources/user.yaml", "resources/team/a.YML", "resources/.kaas/journal",

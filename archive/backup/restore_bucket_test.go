@@ -296,6 +296,7 @@ func TestRestoreRefusesWhileTheClusterArchives(t *testing.T) {
 }
 
 func TestRestoreFromABucketCanBeRepeated(t *testing.T) {
+	testutil.SkipIfShort(t)
 	b := newFilledBucket(t)
 	b.pack(2, 0, batches(0, 2))
 	testutil.Must(t, b.commit())

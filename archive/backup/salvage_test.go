@@ -154,6 +154,7 @@ func TestEvictionDuringASalvage(t *testing.T) {
 }
 
 func TestSalvageIsRefused(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for want, volume := range map[string]func(*brokenChain) string{
 		"an older copy":  func(b *brokenChain) string { return b.snapshot },
 		"another volume": func(b *brokenChain) string { return newFixture(b.t).data },

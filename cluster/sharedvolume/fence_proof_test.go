@@ -149,6 +149,7 @@ func TestOlderReleaseProvesWhenItIsUpgraded(t *testing.T) {
 }
 
 func TestFrozenBrokerIsProvedWhenItAnswers(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	dir := testutil.MemoryDir(t)
 	frozen := enterUnserved(t, stalefs.Mount(t, dir, stalefs.Timed), 0)

@@ -11,6 +11,7 @@ import (
 )
 
 func TestBenchRunsTheSecondProgram(t *testing.T) {
+	testutil.SkipIfShort(t)
 	// Not parallel: a file cannot be executed while another test's fork holds it open for writing.
 	self, err := os.Executable()
 	testutil.Must(t, err)

@@ -123,6 +123,7 @@ func TestNoManifestOfWhatTheCallerSeesInPart(t *testing.T) {
 }
 
 func TestManifestsOfSchemas(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	b := kaastest.Start(t, kaastest.WithSchemaRegistry())
 	at := " -b " + b.Address()

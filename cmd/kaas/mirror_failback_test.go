@@ -77,6 +77,7 @@ func (s *mirrorSite) awaitStatus(want string) {
 
 // TestFailoverAndFailback follows "Keep a standby" and "Fail back" of docs/mirroring.md.
 func TestFailoverAndFailback(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	first := newMirrorSite(t).start(nil)
 	first.run("topics create orders --partitions 1")
@@ -112,6 +113,7 @@ func TestFailoverAndFailback(t *testing.T) {
 }
 
 func TestFailbackWithTheOldSourceKeyIsALoop(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	lost := newMirrorSite(t).start(nil)
 	lost.run("topics create orders --partitions 1")

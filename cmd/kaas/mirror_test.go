@@ -104,6 +104,7 @@ func awaitText(t *testing.T, want string, get func() string) {
 }
 
 func TestMirrorIsShownAndPromoted(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	address := kaastest.Start(t, kaastest.WithTopic("orders", 1), kaastest.WithTopic("payments", 1)).Address()
 	source, file := " -b "+address, filepath.Join(t.TempDir(), "source.properties")

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // twoDirs are the log directories of a broker that is started again and again.
@@ -146,6 +148,7 @@ func (d *twoDirs) topicsIn(dir string) (topics []string) {
 // TestMissingLogDirectory: what lay in a log directory that is not mounted, or not in log.dirs any more, is offline and not
 // made anew; the rest serves; when it is back, all is as before; only a directory that is given up is done without.
 func TestMissingLogDirectory(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, unmounted := range []bool{true, false} {
 		root := t.TempDir()

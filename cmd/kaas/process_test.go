@@ -193,6 +193,7 @@ func TestPolicyThatDoesNotCompileStopsTheStart(t *testing.T) {
 }
 
 func TestUsageErrorsExitWith1(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for args, want := range map[string]string{
 		"brokr":                     `unknown command "brokr" for "kaas"`,
@@ -264,6 +265,7 @@ func TestSIGHUPThatIsIgnoredStaysIgnored(t *testing.T) {
 }
 
 func TestStoppedBrokerStartsAgainOnItsData(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	data := t.TempDir()
 	first := startProcess(t, onFreePorts("--override", "log.dirs="+data)...)
@@ -594,6 +596,7 @@ func TestStopDoesNotWaitForRequestsThatWaitByNature(t *testing.T) {
 }
 
 func TestStopLeavesWhoDoesNotRead(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	p := startOwing(t)
 	p.signal(syscall.SIGTERM)

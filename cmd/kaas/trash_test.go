@@ -13,6 +13,7 @@ import (
 
 // The tests of server cover what the trash does. This one covers the command line.
 func TestTrashCommandLine(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	data := t.TempDir()
 	start := func(topics ...string) *process {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 // plainRecords are the records of a batch as they stand in it, decompressed.
@@ -111,6 +113,7 @@ func TestRecodeRefuses(t *testing.T) {
 }
 
 func TestVerbatimEqualsTheWalkOverTheRecords(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, records := range []int{1, 500, 60_000} {
 		for source := None; source <= Zstd; source++ {

@@ -222,6 +222,7 @@ var budgetLoads = map[string]func(w *budgetWorld, i int) int16{
 
 // Not parallel: it measures the heap.
 func TestEstimatesMatchTheHeap(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const slackBytes = 150 << 10 // for the shard's buffers
 	for name, add := range testutil.Sorted(budgetLoads) {
 		t.Run(name, func(t *testing.T) {

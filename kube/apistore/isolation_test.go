@@ -177,6 +177,7 @@ func effects(t *testing.T, entries string, m manifestsOf) map[string]string {
 }
 
 func TestNamespaceChangesNothingOfOthers(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const entries = "pay:pay payments:payments payments:pay.sub. *:{namespace}."
 	random := testutil.Rand(t)
 	changedOwn, changedIfTrusted := 0, 0

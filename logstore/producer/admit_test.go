@@ -149,6 +149,7 @@ func TestFloodAtOtherSequencesIsBounded(t *testing.T) {
 }
 
 func TestOtherStateDoesNotDisplaceProducers(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	b := budget.New(32 << 20)
 	c := clockedPool(t, b.Producers)
@@ -206,6 +207,7 @@ func TestClosedTimeIsNoSilence(t *testing.T) {
 
 // A log can have many more producers than were ever in memory, with any timestamps.
 func TestReplayKeepsTheNewestProducers(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	const logged, nowMs = 50_000, 1 << 40
 	for name, timestampMs := range map[string]func(n int64) int64{

@@ -9,6 +9,7 @@ import (
 
 	"kaas/codec/batch"
 	"kaas/internal/budget"
+	"kaas/internal/testkit/testutil"
 )
 
 func poolOf(states int64) *Pool {
@@ -35,6 +36,7 @@ func flood(t *testing.T, s *States, from, to int64) {
 
 // Each partition has had much of the share once.
 func TestShareCoversTheHeap(t *testing.T) {
+	testutil.SkipIfShort(t)
 	heapBytes := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()

@@ -67,6 +67,7 @@ func (s served) referTo(count int) {
 }
 
 func TestStalledUploadsDelayNobodyForLong(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const head = "POST /subjects/slow/versions HTTP/1.1\r\nHost: kaas\r\n"
 	// In the order of arrival, it would take thirty rounds.
 	const few = 5 * transfer.Patience
@@ -132,6 +133,7 @@ func TestATricklingUploadLosesOnlyMemoryThatIsNeeded(t *testing.T) {
 }
 
 func TestSlowReadersShareTheirText(t *testing.T) {
+	testutil.SkipIfShort(t)
 	runServed(t, func(t *testing.T, s served) {
 		large := documented(strings.Repeat(`"`, 300_000))
 		s.answers(post("/subjects/large/versions", large), 0)
@@ -162,6 +164,7 @@ func TestSlowReadersShareTheirText(t *testing.T) {
 }
 
 func TestSlowReadersOfManySchemasDelayNobodyForLong(t *testing.T) {
+	testutil.SkipIfShort(t)
 	runServed(t, func(t *testing.T, s served) {
 		const count = 20
 		s.answers(post("/subjects/large/versions", documented(strings.Repeat(`"`, 300_000))), 0)

@@ -267,6 +267,7 @@ func TestCallersThatGiveUpLeaveFewDownloads(t *testing.T) {
 
 // The test is not parallel, because it measures the heap.
 func TestCacheStaysWithinItsLimit(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipUnderRace(t)
 	for format, schema := range map[string]fixture{
 		"avro":     {Text: "[" + strings.Repeat("[],", 100_000) + `"int"]`},

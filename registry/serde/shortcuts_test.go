@@ -27,6 +27,7 @@ const shortcutFields = `
 	enum E { A = 0; B = 1; C = -1; }`
 
 func TestProtobufShortcutsAgreeWithTheLibrary(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	g := &generator{Rand: testutil.Rand(t)}
 	names := strings.Fields(`a b c d e f g h i j k l m n o p q long_name longName r s t u v w x y z aa ab ac ad ae af no`)

@@ -140,6 +140,7 @@ func (w *writer) checkReplay() {
 }
 
 func TestCompactionChangesNothingAndIDsKeepTheirMeaning(t *testing.T) {
+	testutil.SkipIfShort(t)
 	succeeded := map[int]int{}
 	for _, seed := range testutil.Seeds(t, testutil.Size(15, 500)) {
 		w := writer{

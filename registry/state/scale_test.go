@@ -78,6 +78,7 @@ func allocatedBytes(work func()) float64 {
 // Allocations stand for the work here, since they do not depend on the machine's load. Copying an
 // index, or parsing a subject again, would show in them. The benchmarks measure time.
 func TestCostDoesNotGrowWithTheRegistry(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipUnderRace(t)
 	small := testutil.Size(1000, 10_000)
 	for _, s := range shapes() {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/console/records"
+	"kaas/internal/testkit/testutil"
 )
 
 // tieredBroker has the offsets 0 to 4 of topic t, and answers a fetch with code and no records.
@@ -114,6 +115,7 @@ func (b *tieredBroker) run(t *testing.T, command func(context.Context, *Session)
 }
 
 func TestLastingStorageErrorEndsAConsumer(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	said, err := (&tieredBroker{code: kerr.KafkaStorageError.Code}).consume(t)
 	if err == nil || !strings.Contains(err.Error(), "partition 0, offset 0") || strings.Count(said, "KAFKA_STORAGE_ERROR") != 1 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"kaas/internal/testkit/testutil"
 	"kaas/kaastest"
 )
 
@@ -24,6 +25,7 @@ func (l lateInput) Read(p []byte) (int, error) {
 }
 
 func TestProduceTimeoutSaysEachThingOnce(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	broker := kaastest.Start(t, kaastest.WithTopic("orders", 1))
 	input := lateInput{strings.NewReader("one\n"), func() {

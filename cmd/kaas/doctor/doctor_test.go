@@ -195,6 +195,7 @@ func expectRecords(t *testing.T, dir string, want []int64, wantEnd int64, lost .
 }
 
 func TestDamageAtManyPositions(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	original := stoppedDir(t)
 	expectSound(t, check(t, original))
@@ -244,6 +245,7 @@ func TestDamageAtManyPositions(t *testing.T) {
 }
 
 func TestOtherDamage(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	original := stoppedDir(t)
 	want, end := readCommitted(t, original)

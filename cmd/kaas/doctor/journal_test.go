@@ -61,6 +61,7 @@ func crashedDir(t *testing.T, others ...string) (crashed string) {
 }
 
 func TestLostJournalIsAFault(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	crashed := crashedDir(t)
 	expectSound(t, check(t, crashed))

@@ -218,6 +218,7 @@ func TestCopyThatHasLostASegmentStops(t *testing.T) {
 }
 
 func TestCopyThatIsRepairedFromABackupGoesOn(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	original := mirroredDirs(t, false)["stopped"]
 	from := testutil.MemoryDir(t)

@@ -122,6 +122,7 @@ func (r *rig) expectRecords(topic string, want int64) {
 }
 
 func TestEveryKindIsAppliedAndPruned(t *testing.T) {
+	testutil.SkipIfShort(t)
 	withRig(t, func(r *rig) {
 		all := func(value int) []string {
 			return []string{
@@ -185,6 +186,7 @@ type uncheckedSchemas struct{ *rig }
 func (uncheckedSchemas) CheckSchemas(context.Context, *validate.Set) error { return nil }
 
 func TestApplyFailsWithTheReasonAlsoWithoutAChange(t *testing.T) {
+	testutil.SkipIfShort(t)
 	withRig(t, func(r *rig) {
 		r.mustApply(Options{}, manifest("KafkaSchema", "s", `schema: '"string"'`))
 		for range 2 {
@@ -287,6 +289,7 @@ func randomSet(random *rand.Rand, growth int64) (manifests []string, topics map[
 // The retention in force is checked after every write: without the flag it never shrinks, and with it
 // never below that of the set.
 func TestRandomSetsWithInterruptions(t *testing.T) {
+	testutil.SkipIfShort(t)
 	withRig(t, func(r *rig) {
 		random, interrupted := testutil.Rand(t), errors.New("interrupted")
 		records := map[string]int64{}

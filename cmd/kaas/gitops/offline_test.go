@@ -121,6 +121,7 @@ func TestUnreadableOldFileMayHideALoss(t *testing.T) {
 }
 
 func TestTextOfUsersStaysText(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	const odd = "\n```\n# heading\r\x1b[2J\u202e"
 	p := newPlan(Options{})

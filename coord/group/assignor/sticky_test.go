@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"kaas/internal/testkit/testutil"
 )
 
 type taskID struct {
@@ -99,6 +101,7 @@ func checkSettles(t *testing.T, members []TaskMember, subtopologies []Subtopolog
 }
 
 func TestStickyOverJoinsAndLeaves(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var subtopologies []Subtopology

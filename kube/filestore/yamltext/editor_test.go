@@ -212,6 +212,7 @@ func (a *author) randomChange(tree any) (_ any, first, last int) {
 }
 
 func TestChangeTouchesOnlyTheLinesOfItsValue(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	random := testutil.Rand(t)
 	loosely := strings.NewReplacer(",", "", " {}", "", " []", "")
@@ -275,6 +276,7 @@ func scrambled(a *author, tree any) any {
 }
 
 func TestManyChangesAtOnceAreEditedInPlace(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	random := testutil.Rand(t)
 	for range 1000 {
@@ -287,6 +289,7 @@ func TestManyChangesAtOnceAreEditedInPlace(t *testing.T) {
 }
 
 func TestReplacedValueKeepsItsComments(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	random := testutil.Rand(t)
 	marks := regexp.MustCompile(`# é, k\d+|#k\d+: \[|# it's k\d+`)

@@ -20,6 +20,7 @@ func TestReadableTextHasBlocks(t *testing.T) {
 }
 
 func TestReadableTextReadsTheSame(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	pieces := []string{
 		"no", "1e3", "null", "~", "0x1f", "a", "ü", "😀", " ", "\t", "\n", "\n", "\n", "\r", "---", "...", "#", ": ", "- ",

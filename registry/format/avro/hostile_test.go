@@ -95,6 +95,7 @@ func TestHostileSchemas(t *testing.T) {
 }
 
 func TestHostilePairs(t *testing.T) {
+	testutil.SkipIfShort(t)
 	twice := func(before string) []string { return []string{before, before} }
 	once := func(before string) []string { return []string{before} }
 	events := func(name, of string) string {

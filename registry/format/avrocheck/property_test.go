@@ -211,6 +211,7 @@ func (g *generator) blocks(depth int) sample {
 }
 
 func TestVerdictsAreTheLibrarys(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	random := testutil.Rand(t)
 	passed, refused := 0, 0

@@ -49,6 +49,7 @@ func hostileCases() []limitCase {
 }
 
 func TestWorkAndDepthAreBounded(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, c := range hostileCases() {
 		steps := format.CheckSteps(len(c.record))

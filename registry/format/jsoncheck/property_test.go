@@ -74,6 +74,7 @@ func generateSchema(random *rand.Rand) string {
 }
 
 func TestVerdictsAreTheLibrarys(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	random := testutil.Rand(t)
 	verdicts := map[bool]int{}

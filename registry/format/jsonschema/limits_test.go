@@ -53,6 +53,7 @@ func bounded(t *testing.T, name string, work func()) {
 }
 
 func TestHostileSchemasAreRefused(t *testing.T) {
+	testutil.SkipIfShort(t)
 	long := strings.Repeat("a", 400_000)
 	for _, c := range []struct{ name, keywords, want string }{
 		{"deep", nest(300, `'not':{`, ``, `}`), "levels deep"},
@@ -96,6 +97,7 @@ func TestAReferenceThatLeadsEverDeeperIsRefused(t *testing.T) {
 
 // In each schema, X is an integer in the writer and a number in the reader.
 func TestExpensiveComparisonsEnd(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipUnderRace(t)
 	for _, c := range []struct {
 		name, keywords string

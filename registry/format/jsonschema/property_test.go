@@ -286,6 +286,7 @@ func (c *tally) exchange(t testing.TB, schemas generator, values generator, o fo
 }
 
 func TestAReaderWithoutFindingsAcceptsTheWritersValues(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	g := generator{testutil.Rand(t)}
 	var c tally

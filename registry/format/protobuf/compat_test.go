@@ -170,6 +170,7 @@ func TestAnImportedMessageMayChangeItsPackage(t *testing.T) {
 }
 
 func TestComparingEnumsIsBounded(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	large := mustParse(t, "enum E {"+numbered(3000, "V%[1]d = %[1]d;")+"} message M {"+
 		numbered(1000, "optional E f%[1]d = %[1]d;")+"}")

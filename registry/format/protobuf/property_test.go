@@ -238,6 +238,7 @@ func exchange(t *testing.T, r *rand.Rand, reader, writer protoreflect.FileDescri
 }
 
 func TestCompatibleSchemasReadEachOthersRecords(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	r := testutil.Rand(t)
 	pairs := testutil.Size(500, 20_000)
@@ -269,6 +270,7 @@ func TestCompatibleSchemasReadEachOthersRecords(t *testing.T) {
 }
 
 func TestPrintingKeepsGeneratedSchemas(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	r := testutil.Rand(t)
 	for range testutil.Size(100, 5000) {

@@ -267,6 +267,7 @@ func (g generator) number(f protoreflect.FieldDescriptor) string {
 }
 
 func TestVerdictsAreTheLibrarys(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	random := testutil.Rand(t)
 	passed, refused := 0, 0
