@@ -41,7 +41,8 @@ func TestDocumentsNameOnlyTestsThatExist(t *testing.T) {
 			}
 		}
 	}
-	for _, path := range userDocuments(t) {
+	// go test passes when -run matches nothing, so a renamed test would silently leave CI.
+	for _, path := range append(userDocuments(t), ".ci/run", ".ci/groups.txt") {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
