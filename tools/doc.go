@@ -1,5 +1,5 @@
 // Package tools pins the linters in a module of its own, so that what checks
-// kaas is no dependency of kaas. `make lint` builds and runs them:
+// kaas is no dependency of kaas. `make check` and `make check-long` build and run them:
 //
 //	staticcheck  honnef.co/go/tools
 //	checklocks   gvisor.dev/gvisor, for the lock annotations in comments
