@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/codec"
 	"kaas/codec/batch"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
@@ -250,8 +251,8 @@ func TestMalformedProduceClosesTheConnection(t *testing.T) {
 	request := produceOne(t, b, 9, -1, "t", 0, testBatch("x"))
 	wire := kmsg.NewRequestFormatter().AppendRequest(nil, request, 1)[4:]
 	for _, broken := range [][]byte{wire[:len(wire)-1], append(slices.Clone(wire), 0)} {
-		if _, err := exchange(t, b, &testConnection().Session, broken); err == nil {
-			t.Fatal("answered")
+		if _, err := exchange(t, b, &testConnection().Session, broken); !errors.Is(err, codec.ErrMalformed) {
+			t.Fatalf("%d of %d bytes: %v", len(broken), len(wire), err)
 		}
 	}
 	if end := b.catalog.Topic("t").Partitions[0].Log.LogEndOffset(); end != 0 {

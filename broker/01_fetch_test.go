@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -438,8 +439,8 @@ func TestMalformedFetchClosesTheConnection(t *testing.T) {
 	request := fetchOf(t, b, fetchSpec{version: 12, topic: "t", partitions: map[int32]int64{0: 0}, epoch: 0})
 	wire := kmsg.NewRequestFormatter().AppendRequest(nil, request, 1)[4:]
 	for n := len(wire) - 1; n > 12; n-- {
-		if _, err := exchange(t, b, &testConnection().Session, wire[:n]); err == nil {
-			t.Fatalf("%d of %d bytes were answered", n, len(wire))
+		if _, err := exchange(t, b, &testConnection().Session, wire[:n]); !errors.Is(err, codec.ErrMalformed) {
+			t.Fatalf("%d of %d bytes: %v", n, len(wire), err)
 		}
 	}
 }

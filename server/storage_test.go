@@ -95,8 +95,8 @@ func TestReadinessNamesStorageFaults(t *testing.T) {
 	awaitFaults(t, store, "") // the waiter is answered just before the commit round ends
 
 	failing.Store(true)
-	if err := put(); err == nil {
-		t.Fatal("a failed sync was answered as a success")
+	if err := put(); !errors.Is(err, logstore.ErrStorage) || !errors.Is(err, unix.EIO) {
+		t.Fatalf("a failed sync was answered with %v", err)
 	}
 	if faults := storageFaults(store); !strings.Contains(faults, "t-0") {
 		t.Errorf("after a failed sync: %q", faults)

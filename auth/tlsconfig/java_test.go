@@ -188,28 +188,28 @@ func TestSignaturesThatJavaAccepts(t *testing.T) {
 	otherKey := signed(t, root, leaf)
 	otherKey.PrivateKey = root.PrivateKey
 	for name, c := range map[string]struct {
-		client   *tls.Certificate
-		accepted bool
+		client  *tls.Certificate
+		refusal string
 	}{
-		"the longest salt":       {fixture("client-salt.pem", 0), true},
-		"an RSASSA-PSS key":      {fixture("client-pss.pem", 0), true},
-		"SHA-1":                  {signed(t, root, leaf), true},
-		"a chain out of order":   {reordered, true},
-		"a permitted name":       {signed(t, limited, x509.Certificate{DNSNames: []string{"x.a.test"}}), true},
-		"another name":           {signed(t, limited, x509.Certificate{DNSNames: []string{"b.test"}}), false},
-		"a damaged signature":    {fixture("client-salt.pem", 1), false},
-		"MD5":                    {fixture("client-md5.pem", 0), false},
-		"another's certificate":  {otherKey, false},
-		"a namesake of the root": {signed(t, signed(t, nil, x509.Certificate{IsCA: true, Subject: root.Leaf.Subject}), leaf), false},
-		"issued by a client":     {signed(t, signed(t, root, leaf), leaf), false},
-		"too long a path":        {signed(t, signed(t, short, authority), leaf), false},
-		"an expired issuer":      {signed(t, signed(t, root, x509.Certificate{IsCA: true, NotAfter: time.Now().Add(-time.Hour)}), leaf), false},
-		"only for servers":       {signed(t, root, x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}), false},
+		"the longest salt":       {fixture("client-salt.pem", 0), ""},
+		"an RSASSA-PSS key":      {fixture("client-pss.pem", 0), ""},
+		"SHA-1":                  {signed(t, root, leaf), ""},
+		"a chain out of order":   {reordered, ""},
+		"a permitted name":       {signed(t, limited, x509.Certificate{DNSNames: []string{"x.a.test"}}), ""},
+		"another name":           {signed(t, limited, x509.Certificate{DNSNames: []string{"b.test"}}), "is not permitted"},
+		"a damaged signature":    {fixture("client-salt.pem", 1), "unknown authority"},
+		"MD5":                    {fixture("client-md5.pem", 0), "insecure algorithm MD5"},
+		"another's certificate":  {otherKey, "invalid signature by the client"},
+		"a namesake of the root": {signed(t, signed(t, nil, x509.Certificate{IsCA: true, Subject: root.Leaf.Subject}), leaf), "unknown authority"},
+		"issued by a client":     {signed(t, signed(t, root, leaf), leaf), "cannot sign this kind"},
+		"too long a path":        {signed(t, signed(t, short, authority), leaf), "too many intermediates"},
+		"an expired issuer":      {signed(t, signed(t, root, x509.Certificate{IsCA: true, NotAfter: time.Now().Add(-time.Hour)}), leaf), "unknown authority"},
+		"only for servers":       {signed(t, root, x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}), "incompatible key usage"},
 	} {
 		state, err := handshake(t, l, showing(c.client))
-		if (err == nil) != c.accepted {
+		if !says(err, c.refusal) {
 			t.Errorf("%s: %v", name, err)
-		} else if user, _ := l.Principal(&state.server); c.accepted && user != c.client.Leaf.Subject.String() {
+		} else if user, _ := l.Principal(&state.server); err == nil && user != c.client.Leaf.Subject.String() {
 			t.Errorf("%s: the user is %s", name, user)
 		}
 	}
@@ -225,23 +225,23 @@ func TestHostNames(t *testing.T) {
 	for i, c := range []struct {
 		server          *tls.Certificate
 		host, algorithm string
-		accepted        bool
+		refusal         string
 	}{
-		{signed(t, root, named("B.test")), "b.test", "HTTPS", true},
-		{signed(t, root, named("*.b.test")), "x.b.test", "https", true},
-		{signed(t, root, named("a.test")), "b.test", "https", false},
-		{signed(t, root, named("127.0.0.1")), "127.0.0.1", "https", false},
-		{signed(t, limited, named("b.test")), "b.test", "https", false},
-		{signed(t, root, both), "b.test", "https", false},
-		{signed(t, root, both), "127.0.0.1", "https", true},
-		{signed(t, root, both), "127.0.0.2", "https", false},
-		{signed(t, root, both), "b.test", "", true},
-		{signed(t, nil, named("b.test")), "b.test", "", false},
+		{signed(t, root, named("B.test")), "b.test", "HTTPS", ""},
+		{signed(t, root, named("*.b.test")), "x.b.test", "https", ""},
+		{signed(t, root, named("a.test")), "b.test", "https", "valid for a.test, not b.test"},
+		{signed(t, root, named("127.0.0.1")), "127.0.0.1", "https", "any IP SANs"},
+		{signed(t, limited, named("b.test")), "b.test", "https", "legacy Common Name"},
+		{signed(t, root, both), "b.test", "https", "valid for a.test, not b.test"},
+		{signed(t, root, both), "127.0.0.1", "https", ""},
+		{signed(t, root, both), "127.0.0.2", "https", "not 127.0.0.2"},
+		{signed(t, root, both), "b.test", "", ""},
+		{signed(t, nil, named("b.test")), "b.test", "", "unknown authority"},
 	} {
 		client, err := NewClient(map[string]string{"ssl.truststore.certificates": certificatePEM(root), identificationKey: c.algorithm})
 		testutil.Must(t, err)
 		server := &Listener{config: &tls.Config{Certificates: []tls.Certificate{*c.server}}}
-		if _, err := handshake(t, server, client.For(c.host)); (err == nil) != c.accepted {
+		if _, err := handshake(t, server, client.For(c.host)); !says(err, c.refusal) {
 			t.Errorf("case %d: %v", i, err)
 		}
 	}

@@ -2,6 +2,7 @@ package tlsconfig
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
@@ -76,6 +77,14 @@ func showing(c *tls.Certificate) *tls.Config {
 	return &tls.Config{InsecureSkipVerify: true, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return c, nil }}
 }
 
+// says reports whether err has the text, or is nil if the text is empty.
+func says(err error, text string) bool {
+	if err == nil || text == "" {
+		return err == nil && text == ""
+	}
+	return strings.Contains(err.Error(), text)
+}
+
 func TestClientCertificates(t *testing.T) {
 	t.Parallel()
 	ca := issue(t, nil, "ca", time.Hour)
@@ -86,18 +95,22 @@ func TestClientCertificates(t *testing.T) {
 	prefixed := base.with()
 	prefixed["x.ssl.client.auth"] = "required"
 	const notAsked = "ANONYMOUS ANONYMOUS ANONYMOUS ANONYMOUS"
+	refusals := map[string]string{
+		"missing": "didn't provide a certificate", "expired": "certificate has expired",
+		"foreign": "unknown authority", "unmapped": "no rule in ssl.principal.mapping.rules",
+	}
 	for _, c := range []struct {
 		protocol string
 		settings keys
 		want     string
 	}{
 		{"SSL", base, notAsked},
-		{"SSL", base.with("client.auth", "required"), "CN=alice refused refused refused"},
-		{"SSL", base.with("client.auth", "required", "enabled.protocols", "TLSv1.2"), "CN=alice refused refused refused"},
-		{"SSL", base.with("client.auth", "REQUESTED", "principal.mapping.rules", "RULE:CN=(.*)/$1/U"), "ALICE ANONYMOUS refused refused"},
-		{"SSL", base.with("client.auth", "required", "principal.mapping.rules", "RULE:OU=(.*)/$1/"), "refused refused refused refused"},
+		{"SSL", base.with("client.auth", "required"), "CN=alice missing expired foreign"},
+		{"SSL", base.with("client.auth", "required", "enabled.protocols", "TLSv1.2"), "CN=alice missing expired foreign"},
+		{"SSL", base.with("client.auth", "REQUESTED", "principal.mapping.rules", "RULE:CN=(.*)/$1/U"), "ALICE ANONYMOUS expired foreign"},
+		{"SSL", base.with("client.auth", "required", "principal.mapping.rules", "RULE:OU=(.*)/$1/"), "unmapped missing expired foreign"},
 		{"SASL_SSL", base.with("client.auth", "required"), notAsked},
-		{"SASL_SSL", prefixed, "CN=alice refused refused refused"},
+		{"SASL_SSL", prefixed, "CN=alice missing expired foreign"},
 	} {
 		l, err := New("X", c.protocol, c.settings, discard)
 		testutil.Must(t, err)
@@ -105,8 +118,13 @@ func TestClientCertificates(t *testing.T) {
 		for _, client := range clients {
 			state, handshakeErr := handshake(t, l, showing(client))
 			user, err := l.Principal(&state.server)
-			if handshakeErr != nil || err != nil {
-				user = "refused"
+			if err = cmp.Or(handshakeErr, err); err != nil {
+				user = err.Error()
+			}
+			for name, text := range refusals {
+				if says(err, text) {
+					user = name
+				}
 			}
 			got = append(got, user)
 		}

@@ -25,7 +25,7 @@ func TestBackupAndRestoreByURL(t *testing.T) {
 	if requests := k.Counts().Total(); requests > 0 {
 		t.Errorf("a broker without a bucket made %d requests", requests)
 	}
-	k.refused("no ", "restore", k.url, "--config", k.broker().ConfigFile())
+	k.refused("no backup into it has finished", "restore", k.url, "--config", k.broker().ConfigFile())
 	k.Set(s3env.Faults{Delay: 5200 * time.Millisecond, Only: func(r s3env.Request) bool { return r.Op == s3env.Put && strings.Contains(r.Key, "/segments/") }})
 	if out := k.run("backup", k.url, "--config", b.ConfigFile()); !strings.Contains(out, " done\n") {
 		t.Errorf("a backup of several seconds shows no progress:\n%s", out)

@@ -57,8 +57,9 @@ func TestCutLosesWhatWasWrittenButNotFlushed(t *testing.T) {
 	_, err = file.WriteAt([]byte("new"), 0)
 	must(t, errors.Join(err, unix.SyncFileRange(int(file.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)))
 	must(t, v.CutPower())
-	if file.Sync() == nil {
-		t.Error("a sync succeeded without power")
+	// ext4 is read-only if a commit of its journal has failed before this sync.
+	if err := file.Sync(); !errors.Is(err, unix.EIO) && !errors.Is(err, unix.EROFS) {
+		t.Errorf("a sync without power: %v", err)
 	}
 	must(t, errors.Join(file.Close(), v.Remount()))
 	if got, err := os.ReadFile(file.Name()); err != nil || string(got) != "old" {

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -116,8 +117,13 @@ func TestReconnects(t *testing.T) {
 		t.Fatalf("before Handle: %v", got)
 	}
 	b.Close()
-	if got := <-send(a, b.Address(), "x"); got.err == nil {
-		t.Fatal("a closed node has answered")
+	// The first request may still find the old connection.
+	got := <-send(a, b.Address(), "x")
+	if errors.Is(got.err, io.EOF) || errors.Is(got.err, syscall.ECONNRESET) || errors.Is(got.err, syscall.EPIPE) {
+		got = <-send(a, b.Address(), "x")
+	}
+	if !errors.Is(got.err, syscall.ECONNREFUSED) {
+		t.Fatalf("to a closed node: %v", got)
 	}
 	listen(t, 2, clusterKey, b.Address()).Handle(Enlist, echo)
 	testutil.Eventually(t, func() error { return (<-send(a, b.Address(), "x")).err })

@@ -3,9 +3,12 @@
 package kafkatools
 
 import (
+	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 
+	"kaas/internal/testkit/testutil"
 	"kaas/kaastest"
 )
 
@@ -15,6 +18,17 @@ func run(t *testing.T, line, address string) (string, error) {
 	words := strings.Fields(line + " --bootstrap-server " + address)
 	err := Run(t.Context(), words[0], words[1:], Streams{In: strings.NewReader("one\n"), Out: &out, Err: &out})
 	return out.String(), err
+}
+
+// closedAddress refuses connections. Its port is bound, so no other process can listen there.
+func closedAddress(t *testing.T) string {
+	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	testutil.Must(t, err)
+	t.Cleanup(func() { testutil.Must(t, syscall.Close(socket)) })
+	testutil.Must(t, syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
+	bound, err := syscall.Getsockname(socket)
+	testutil.Must(t, err)
+	return fmt.Sprintf("127.0.0.1:%d", bound.(*syscall.SockaddrInet4).Port)
 }
 
 func TestBadArgumentsAreNamedBeforeConnecting(t *testing.T) {
@@ -44,8 +58,9 @@ func TestBadArgumentsAreNamedBeforeConnecting(t *testing.T) {
 	for name := range tools {
 		cases[name+" --unknown=secret"] = "the option --unknown is not supported"
 	}
+	address := closedAddress(t)
 	for line, want := range cases {
-		output, err := run(t, line, "127.0.0.1:1")
+		output, err := run(t, line, address)
 		if !isUsageError(err) || !strings.Contains(err.Error(), want) || strings.Contains(output+err.Error(), "secret") {
 			t.Errorf("%s: got %v, want %s", line, err, want)
 		}
@@ -82,11 +97,21 @@ func TestToolsOnABroker(t *testing.T) {
 			t.Errorf("%s ends with %v, and should print %q:\n%s", step[0], err, step[1], output)
 		}
 	}
-	if _, err := run(t, "cub kafka-ready 2 1", broker.Address()); err == nil {
-		t.Error("cub has found two brokers")
-	}
-	if _, err := run(t, "cub kafka-ready 1 1", "127.0.0.1:1"); err == nil {
-		t.Error("cub has found a broker where none listens")
+	for _, c := range []struct{ line, address, want string }{
+		{"cub kafka-ready 2 1", broker.Address(), "expected 2 brokers, but the cluster has 1"},
+		{"cub kafka-ready 1 1", closedAddress(t), "connection refused"},
+	} {
+		testutil.Eventually(t, func() error {
+			_, err := run(t, c.line, c.address)
+			text := fmt.Sprint(err)
+			if strings.Contains(text, "no answer") {
+				return err // a stall has used up the second
+			}
+			if !strings.Contains(text, c.want) {
+				t.Errorf("%s ends with %v, want %q", c.line, err, c.want)
+			}
+			return nil
+		})
 	}
 }
 
