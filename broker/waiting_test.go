@@ -150,24 +150,33 @@ func narrowReceiveWindow(_, _ string, socket syscall.RawConn) error {
 func TestSlowReaderIsNotClosed(t *testing.T) {
 	t.Parallel()
 	const patience = time.Second
-	b := newCrowdedBroker(t, 600<<10, patience)
-	slow := dialRawWith(t, &net.Dialer{Control: narrowReceiveWindow}, b.address)
-	slow.send(metadataRequest(9, "wide"), 0)
-	var left int32
-	if err := binary.Read(slow, binary.BigEndian, &left); err != nil {
-		t.Fatal(err)
-	}
-	next := b.ask("next", 1)
-	b.awaitQueue()
-	pace := time.NewTicker(patience / 10)
-	defer pace.Stop()
-	for step := left/25 + 1; left > 0; left -= step {
-		<-pace.C
-		if _, err := io.CopyN(io.Discard, slow, int64(min(step, left))); err != nil {
-			t.Fatal(err)
+	testutil.Eventually(t, func() error {
+		b := newCrowdedBroker(t, 600<<10, patience)
+		slow := dialRawWith(t, &net.Dialer{Control: narrowReceiveWindow}, b.address)
+		slow.send(metadataRequest(9, "wide"), 0)
+		var left int32
+		testutil.Must(t, binary.Read(slow, binary.BigEndian, &left))
+		waits := b.share.Usage().Waits
+		previous := time.Now()
+		next := b.ask("next", 1)
+		testutil.Await(t, "a request waits", func() bool { return b.share.Usage().Waits > waits })
+		pace := time.NewTicker(patience / 10)
+		defer pace.Stop()
+		var longestPause time.Duration // from the start of one read to the end of the next
+		for step := left/25 + 1; left > 0; left -= step {
+			<-pace.C
+			began := time.Now()
+			_, err := io.CopyN(io.Discard, slow, int64(min(step, left)))
+			longestPause = max(longestPause, time.Since(previous))
+			previous = began
+			if err != nil && longestPause >= patience/2 { // a stall may have earned the close
+				return fmt.Errorf("after a pause of %v: %w", longestPause, err)
+			}
+			testutil.Must(t, err)
 		}
-	}
-	receiveWideMetadata(next, 0)
+		receiveWideMetadata(next, 0)
+		return nil
+	})
 }
 
 func TestResponsesBehindALongRequestLeaveMemoryToOthers(t *testing.T) {

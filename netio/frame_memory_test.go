@@ -245,7 +245,7 @@ func TestWaitingIsNotIdleAndItsEndIsNoticed(t *testing.T) {
 	h := &testHandler{frame: echo, close: func(_ *Conn, err error) { closed <- err }}
 	server, addr := startWithMemory(t, h, m, func(c *Config) {
 		c.reviewInterval = 100 * time.Millisecond
-		c.ConnectionsMaxIdleMs = 500
+		idleForAnHour(c)
 	})
 	huge := &server.frames.lanes[laneHuge]
 	huge.take(3 << 20)
@@ -256,7 +256,11 @@ func TestWaitingIsNotIdleAndItsEndIsNoticed(t *testing.T) {
 	if err := <-closed; !errors.Is(err, io.EOF) {
 		t.Errorf("closed with %v", err)
 	}
-	expectClosed(t, dial(t, addr)) // it came later, and is idle
+	idle := dial(t, addr)
+	if err := awaitExpiry(t, server, closed); !errors.Is(err, errIdle) {
+		t.Errorf("closed with %v", err)
+	}
+	expectClosed(t, idle)
 	huge.Release(3 << 20)
 	send(t, conns[1], frame[20_000:])
 	receiveFrame(t, conns[1])

@@ -362,11 +362,38 @@ func TestMaxConnectionsWaits(t *testing.T) {
 	}
 }
 
+// idleForAnHour lets only awaitExpiry end a connection. With one loop, the pass that ends one has
+// looked at all the others.
+func idleForAnHour(c *Config) {
+	c.NumNetworkThreads = 1
+	c.ConnectionsMaxIdleMs = time.Hour.Milliseconds()
+}
+
+// awaitExpiry advances the server's clock until a connection is closed, and returns the reason.
+func awaitExpiry(t *testing.T, s *Server, closed <-chan error) error {
+	t.Helper()
+	testutil.Await(t, "a connection to expire", func() bool {
+		s.nowMs.Add(2 * s.config.ConnectionsMaxIdleMs)
+		s.loops[0].tick.Store(true)
+		s.loops[0].wake()
+		return len(closed) > 0
+	})
+	return <-closed
+}
+
+func TestJanitorClosesASilentConnection(t *testing.T) {
+	t.Parallel()
+	_, addr := startServer(t, &testHandler{}, func(c *Config) { c.ConnectionsMaxIdleMs = 100 })
+	expectClosed(t, dial(t, addr))
+}
+
 func TestIdleConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
 	closed := make(chan error, 3)
 	answer := make(chan *Slot, 1)
+	var opened atomic.Int64
 	h := &testHandler{
+		open: func(*Conn) { opened.Add(1) },
 		frame: func(c *Conn, frame *bufpool.Buf) error {
 			frame.Release()
 			answer <- c.Reserve()
@@ -374,14 +401,17 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 		},
 		close: func(_ *Conn, err error) { closed <- err },
 	}
-	_, addr := startServer(t, h, func(c *Config) { c.ConnectionsMaxIdleMs = 100 })
+	server, addr := startServer(t, h, idleForAnHour)
 	waiting := dial(t, addr) // for our answer: not idle
 	send(t, waiting, frameOf(nil))
 	slot := <-answer
 	silent, half := dial(t, addr), dial(t, addr)
+	testutil.Await(t, "all to be open", func() bool { return opened.Load() == 3 })
+	received := server.Stats().ReceivedBytes
 	send(t, half, []byte{0, 0, 1, 0, 1})
+	testutil.Await(t, "half a frame", func() bool { return server.Stats().ReceivedBytes > received })
 	for range 2 {
-		if err := <-closed; !errors.Is(err, errIdle) {
+		if err := awaitExpiry(t, server, closed); !errors.Is(err, errIdle) {
 			t.Errorf("closed with %v", err)
 		}
 	}

@@ -238,7 +238,7 @@ func TestPeerThatNeverReads(t *testing.T) {
 		},
 		close: func(_ *Conn, err error) { closed <- err },
 	}
-	_, addr := startServer(t, h, func(c *Config) { c.ConnectionsMaxIdleMs = 2_000 }) // longer than a busy machine takes to send the first
+	server, addr := startServer(t, h, idleForAnHour)
 	c := dial(t, addr)
 	go func() {
 		request := bytes.Repeat(frameOf([]byte("more")), 100)
@@ -248,7 +248,8 @@ func TestPeerThatNeverReads(t *testing.T) {
 			}
 		}
 	}()
-	if err := <-closed; !errors.Is(err, errStalled) {
+	testutil.Await(t, "replies to pile up", func() bool { return held.Load() >= limits.OutboundBytes })
+	if err := awaitExpiry(t, server, closed); !errors.Is(err, errStalled) {
 		t.Errorf("closed with %v", err)
 	}
 	if got, most := held.Load(), int64(limits.OutboundBytes+replyBytes); got > most {

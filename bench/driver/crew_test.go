@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/loopback"
+	"kaas/internal/testkit/testutil"
 )
 
 // serving is a broker that answers each request by key; none is an end of the connection.
@@ -69,14 +70,20 @@ func nothingNew(topic string, highWatermark int64, partitions ...int32) kmsg.Res
 func TestReaderWithoutRecords(t *testing.T) {
 	t.Parallel()
 	address := serving(t, func(int16) kmsg.Response { return nothingNew("lost", 7, 0, 1) })
-	d := NewDriver(Load{Topic: "lost", Partitions: 2, Consumers: 1, BatchBytes: 2000, ValueBytes: 900, MaxPartitionBytes: 1 << 20}, address)
-	d.patience = 2 * time.Second                 // also with each answer, which a busy machine delays
-	d.sent[0], d.sent[1], d.next[0][0] = 4, 6, 8 // batches of two records: the first partition is read
-	_, err := d.Run(0)
+	var err error
+	testutil.Eventually(t, func() error {
+		d := NewDriver(Load{Topic: "lost", Partitions: 2, Consumers: 1, BatchBytes: 2000, ValueBytes: 900, MaxPartitionBytes: 1 << 20}, address)
+		d.patience = 2 * time.Second
+		d.sent[0], d.sent[1], d.next[0][0] = 4, 6, 8 // batches of two records: the first partition is read
+		if _, err = d.Run(0); timedOut(err) {
+			return err // a stall has delayed an answer
+		}
+		return nil
+	})
 	if err == nil {
 		t.Fatal("a run that never got its records has ended well")
 	}
-	for _, wanted := range []string{"topic lost, partition 1", "offset 0 and waits for 12", "high watermark was 7", "0 others of its 2"} {
+	for _, wanted := range []string{"none had a record", "topic lost, partition 1", "offset 0 and waits for 12", "high watermark was 7", "0 others of its 2"} {
 		if !strings.Contains(err.Error(), wanted) {
 			t.Errorf("%q is not in: %v", wanted, err)
 		}

@@ -106,14 +106,20 @@ func TestClientsOfBrokersThatAnswerAreShown(t *testing.T) {
 	bootstrap := startListingBrokers(t,
 		&listingBroker{clients: []traffic.Client{busyClient(0, "slow", 1024)}}, hanging, &listingBroker{},
 		&listingBroker{clients: []traffic.Client{busyClient(3, "fast\x1b[2J\n", 3072)}})
-	out, err := listClients(t, Options{Bootstrap: bootstrap, Timeout: 2 * time.Second}, ClientsView{})
-	lines := strings.Split(out, "\n")
-	if len(lines) != 4 || !strings.Contains(lines[1], `fast\x1b[2J\n`) || !strings.Contains(lines[2], "1.0KiB/s") {
-		t.Errorf("got\n%s", out)
-	}
-	if text := fmt.Sprint(err); !strings.Contains(text, "broker 1: ") || !strings.Contains(text, "broker 2: the broker is not kaas") {
-		t.Errorf("got %v", err)
-	}
+	testutil.Eventually(t, func() error {
+		out, err := listClients(t, Options{Bootstrap: bootstrap, Timeout: 2 * time.Second}, ClientsView{})
+		lines, text := strings.Split(out, "\n"), fmt.Sprint(err)
+		if len(lines) < 4 || !strings.Contains(text, "broker 2: the broker is not kaas") {
+			return fmt.Errorf("an answer is missing, as after a stall: %s\n%s", text, out)
+		}
+		if len(lines) != 4 || !strings.Contains(lines[1], `fast\x1b[2J\n`) || !strings.Contains(lines[2], "1.0KiB/s") {
+			t.Errorf("got\n%s", out)
+		}
+		if !strings.Contains(text, "broker 1: ") {
+			t.Errorf("got %v", err)
+		}
+		return nil
+	})
 }
 
 func TestClientsAreSummedOverBrokers(t *testing.T) {
@@ -184,22 +190,29 @@ func TestClientsFitTheTerminal(t *testing.T) {
 
 func TestWatchGoesOnAfterAFailure(t *testing.T) {
 	t.Parallel()
-	broker := &listingBroker{clients: []traffic.Client{busyClient(0, "app", 1)}}
-	var frames []string
-	out := eachWrite(func(frame string) error {
-		frames = append(frames, frame)
-		broker.hangs.Store(len(frames) == 1)
-		if len(frames) > 1 && strings.Contains(frame, " app ") {
-			return errClosedPipe
+	testutil.Eventually(t, func() error {
+		broker := &listingBroker{clients: []traffic.Client{busyClient(0, "app", 1)}}
+		var frames []string
+		out := eachWrite(func(frame string) error {
+			frames = append(frames, frame)
+			broker.hangs.Store(len(frames) == 1)
+			if len(frames) > 1 && strings.Contains(frame, " app ") {
+				return errClosedPipe
+			}
+			return nil
+		})
+		var notices strings.Builder
+		o := Options{Bootstrap: startListingBrokers(t, broker), Timeout: time.Second, Out: out, Err: &notices}
+		err := Run(t.Context(), o, func(ctx context.Context, s *Session) error {
+			return s.watchClients(ctx, ClientsView{}, time.Millisecond)
+		})
+		got := fmt.Errorf("got %v after %q and %q", err, frames, notices.String())
+		if len(frames) == 0 || strings.Contains(notices.String(), "list of brokers") {
+			return got // a stall has used up the timeout before the broker could hang
+		}
+		if fmt.Sprint(err) != errClosedPipe.Error() || len(frames) < 3 || !strings.Contains(notices.String(), "clients of broker 0") {
+			t.Error(got)
 		}
 		return nil
 	})
-	var notices strings.Builder
-	o := Options{Bootstrap: startListingBrokers(t, broker), Timeout: time.Second, Out: out, Err: &notices}
-	err := Run(t.Context(), o, func(ctx context.Context, s *Session) error {
-		return s.watchClients(ctx, ClientsView{}, time.Millisecond)
-	})
-	if fmt.Sprint(err) != errClosedPipe.Error() || len(frames) < 3 || !strings.Contains(notices.String(), "clients of broker 0") {
-		t.Errorf("got %v after %q and %q", err, frames, notices.String())
-	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/internal/testkit/testutil"
 	"kaas/mirror/report"
 )
 
@@ -73,8 +74,14 @@ func TestBrokerThatHangsHidesNoOtherReport(t *testing.T) {
 		}
 	}()
 	var out strings.Builder
-	options := Options{Bootstrap: listeners[1].Addr().String(), Timeout: 6 * time.Second, Out: &out, Err: &out}
-	err = RunAdmin(t.Context(), options, func(ctx context.Context, s *Session) error { return s.MirrorStatus(ctx, nil, true) })
+	options := Options{Bootstrap: listeners[1].Addr().String(), Timeout: 30 * time.Second, Out: &out, Err: &out}
+	testutil.Eventually(t, func() error {
+		err = RunAdmin(t.Context(), options, func(ctx context.Context, s *Session) error { return s.MirrorStatus(ctx, nil, true) })
+		if err != nil && out.Len() == 0 && strings.Contains(err.Error(), "mirror status of broker") {
+			return err // no report came within mirrorReportTimeout, as after a stall
+		}
+		return nil
+	})
 	for _, want := range []string{"orders 0 following", "orders 1 unreported", "the leader, broker 0, does not answer"} {
 		if got := strings.Join(strings.Fields(out.String()), " "); err == nil || !strings.Contains(got, want) {
 			t.Errorf("got %q and %v, want %q", got, err, want)

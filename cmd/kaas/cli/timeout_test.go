@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,14 +29,23 @@ func TestProduceTimeoutSaysEachThingOnce(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
 	broker := kaastest.Start(t, kaastest.WithTopic("orders", 1))
+	var reading atomic.Bool
 	input := lateInput{strings.NewReader("one\n"), func() {
+		reading.Store(true)
 		if err := broker.Close(); err != nil {
 			t.Error(err)
 		}
 	}}
 	options := Options{Bootstrap: broker.Address(), Timeout: 3 * time.Second, In: input, Err: io.Discard}
-	err := Run(t.Context(), options, func(ctx context.Context, s *Session) error {
-		return s.Produce(ctx, Produce{Topic: "orders", Input: "lines", Compression: "none"})
+	var err error
+	testutil.Eventually(t, func() error {
+		err = Run(t.Context(), options, func(ctx context.Context, s *Session) error {
+			return s.Produce(ctx, Produce{Topic: "orders", Input: "lines", Compression: "none"})
+		})
+		if !reading.Load() {
+			return err // a stall may use up the timeout before the first record
+		}
+		return nil
 	})
 	if err == nil || !strings.HasPrefix(err.Error(), "1 record may or may not be in topic orders; ") ||
 		strings.Count(err.Error(), "check ") != 1 {

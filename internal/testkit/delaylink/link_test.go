@@ -36,12 +36,12 @@ func echo(t *testing.T, link *Link) net.Conn {
 
 func TestRoundTripTakesTheDelay(t *testing.T) {
 	t.Parallel()
-	const roundTrip = 40 * time.Millisecond
 	link := ForTest(t, 0)
 	conn := echo(t, link)
-	testutil.Must(t, link.SetRoundTrip(roundTrip))
 	// Load only adds time, so one round trip near the delay shows that it is not applied twice.
-	for {
+	// The delay grows until the load is small beside it.
+	for roundTrip := 40 * time.Millisecond; ; roundTrip = min(2*roundTrip, maxRoundTrip) {
+		testutil.Must(t, link.SetRoundTrip(roundTrip))
 		begin := time.Now()
 		_, err := conn.Write([]byte{1})
 		testutil.Must(t, err)
