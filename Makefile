@@ -134,7 +134,7 @@ bin/actionlint: tools/actionlint/go.mod tools/actionlint/go.sum
 	@touch $@
 
 # The tags that only add test files, so that one pass of a linter sees them all.
-TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,containers,faults,pyroscope,objectstorage,power,kernels,overload,sharedwrites
+TEST_TAGS = e2e,conformance,compat,packages,kubernetes,pods,containers,faults,pyroscope,objectstorage,power,kernels,overload,sharedwrites,guard
 
 # The other systems of make dist, which lack some system calls of Linux on amd64.
 .PHONY: typecheck
@@ -154,20 +154,23 @@ lint checklocks gosec: export GOMEMLIMIT = 4GiB
 
 # ST1005: error texts that go to clients are Kafka's, which begin with capitals. This is a flag because
 # staticcheck ignores its configuration file in a checkout below the user's cache directory.
-STATICCHECK = $(abspath bin/staticcheck) -checks inherit,-ST1005
+# It has the packages compiled with -pgo=off, a second time, unless its -matrix names the profile.
+staticcheck = echo 'linux: "-pgo=$(PGO)" -tags=$(1)' | $(abspath bin/staticcheck) -matrix -checks inherit,-ST1005
 
 # The versions of the linters are pinned in tools/go.mod.
 ## Checks: gofmt, go mod tidy, vet and staticcheck
 lint: bin/staticcheck
 	@unformatted="$$(gofmt -l . )"; test -z "$$unformatted" || { echo "not gofmt'd:"; echo "$$unformatted"; exit 1; }
 	$(GO) mod tidy -diff
-	$(GO) vet -tags $(TEST_TAGS),guardtest ./...
+	$(GO) vet -tags $(TEST_TAGS) ./...
+	$(GO) vet -tags guardtest ./server
 	$(GO) -C tools/dist mod tidy -diff
 	$(GO) -C tools/dist vet ./...
 	$(GO) -C tools vet ./...
-	$(STATICCHECK) -tags $(TEST_TAGS),guardtest ./...
-	cd tools/dist && $(STATICCHECK) ./...
-	cd tools && $(STATICCHECK) ./...
+	$(call staticcheck,$(TEST_TAGS)) ./...
+	$(call staticcheck,guardtest) -tests=false ./server
+	cd tools/dist && $(call staticcheck,) ./...
+	cd tools && $(call staticcheck,) ./...
 
 bin/staticcheck: tools/go.mod tools/go.sum
 	$(GO) -C tools build -o $(abspath $@) honnef.co/go/tools/cmd/staticcheck

@@ -1,4 +1,4 @@
-//go:build guardtest
+//go:build guard
 
 package bench
 

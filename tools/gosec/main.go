@@ -23,11 +23,12 @@ import (
 func main() {
 	exclude := flag.String("exclude", "", "rules that do not run, separated by spaces")
 	allow := flag.String("allow", "", "findings that are accepted, as RULE:PATH separated by spaces; PATH is a prefix below the working directory")
+	profile := flag.String("pgo", "off", "the build's profile, so that its compiled packages serve")
 	flag.Parse()
 	log.SetFlags(0)
 	root, err := os.Getwd()
 	if err != nil || flag.NArg() == 0 {
-		log.Fatal("usage: gosec [-exclude RULES] [-allow RULE:PATH] DIRECTORY...")
+		log.Fatal("usage: gosec [-pgo FILE] [-exclude RULES] [-allow RULE:PATH] DIRECTORY...")
 	}
 
 	excluded := strings.Fields(*exclude)
@@ -35,7 +36,8 @@ func main() {
 	analyzer.LoadRules(rules.Generate(false, rules.NewRuleFilter(true, excluded...)).RulesInfo())
 	analyzer.LoadAnalyzers(analyzers.Generate(false, analyzers.NewAnalyzerFilter(true, excluded...)).AnalyzersInfo())
 	// Analyzer.Process would run the go command once for each directory.
-	loaded, err := packages.Load(&packages.Config{Mode: gosec.LoadMode}, flag.Args()...)
+	config := packages.Config{Mode: gosec.LoadMode, BuildFlags: []string{"-pgo=" + *profile}}
+	loaded, err := packages.Load(&config, flag.Args()...)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -44,7 +44,7 @@ GOSEC_ALLOW += G402:auth/tlsconfig/client.go
 # Checks the packages of this module that kaas and kaas-bench are built from.
 ## Checks: gosec on the packages of the binaries
 gosec: bin/gosec
-	bin/gosec -exclude '$(GOSEC_EXCLUDE)' -allow '$(GOSEC_ALLOW)' \
+	bin/gosec -pgo '$(PGO)' -exclude '$(GOSEC_EXCLUDE)' -allow '$(GOSEC_ALLOW)' \
 		$$($(GO) list -deps -f '{{with .Module}}{{if .Main}}{{$$.Dir}}{{end}}{{end}}' ./cmd/kaas ./cmd/kaas-bench)
 
 bin/gosec: $(wildcard tools/gosec/*)

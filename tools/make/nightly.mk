@@ -42,7 +42,7 @@ long-streams: build
 	  -run '^TestStreams(WordCountOverKills|TopicsNeedTheClientsRights)$$/^streams$$'
 
 guard-catches:
-	$(SUITE) -tags guardtest -timeout 30m -run TestGuardCatches $(PROFILED) ./bench
+	$(SUITE) -tags guard -timeout 30m -run TestGuardCatches $(PROFILED) ./bench
 
 # The short forms of the data path's unit tests and of the fault harness with 16 event loops, which
 # GOMAXPROCS=18 gives a broker on any machine. Compilers and parallel tests still follow the real
