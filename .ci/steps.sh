@@ -72,7 +72,8 @@ print_timings() {
   }'
 }
 
-# finish [BUDGET] explains each failure, prints all times, and exits with status 1 after a failure.
+# finish BUDGET explains each failure, prints all times, and exits with status 1 after a failure.
+# An empty budget leaves out the total.
 finish() {
   local name log result=passed
   for name in "${failed[@]}"; do
