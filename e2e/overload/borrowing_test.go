@@ -36,7 +36,10 @@ func newBorrower(t *testing.T, limitMiB int64) *borrower {
 	keystore, trust := loopbackCertificate(t)
 	address, err := process.FreeAddress()
 	process.Must(t, err)
-	b := &borrower{run: &run{}, overTLS: []kgo.Opt{kgo.SeedBrokers(address), kgo.DialTLSConfig(trust)}}
+	// With all places for handshakes taken, the broker closes a slow one. On a busy machine some of
+	// these clients are slow, and franz-go by default takes that close for a wrong setting.
+	overTLS := []kgo.Opt{kgo.SeedBrokers(address), kgo.DialTLSConfig(trust), kgo.AlwaysRetryEOF()}
+	b := &borrower{run: &run{}, overTLS: overTLS}
 	b.container = startContainer(t, limitMiB<<20, 16_000,
 		"listeners=PLAINTEXT://{address},SSL://"+address,
 		"ssl.keystore.type=PEM", "ssl.keystore.location="+keystore,
