@@ -76,10 +76,10 @@ test-long:
 
 # The names are taken from the source, because go test cannot select what -short skips.
 # make repository runs the tests of internal/testkit/lint.
-SLOW_FILES = $(shell grep -rlw --include='*_test.go' --exclude-dir=lint SkipIfShort $(or $(DIRS),.))
+SLOW_FILES = $(shell grep -rlw --include='*_test.go' --exclude-dir=lint SkipIfShort .)
 SLOW_TESTS = $(shell awk '/^func / { name = $$2 } /SkipIfShort/ { print name }' $(SLOW_FILES) | \
   grep -oE '^Test\w+' | sort -u | paste -sd '|')
-## Unit tests: only the slow ones; DIRS='./logstore ./mirror' takes those below these folders
+## Unit tests: only the slow ones
 test-slow:
 	$(TEST) $(PACKAGES_AT_ONCE) $(TESTFLAGS) -run '^($(SLOW_TESTS))$$' $(PROFILED) $(sort $(dir $(SLOW_FILES)))
 
