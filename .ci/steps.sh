@@ -13,6 +13,8 @@ unit_file=${XDG_CACHE_HOME:-$HOME/.cache}/kaas/unit-seconds
 failed=()
 timings=()
 mkdir -p "$logs"
+# make and go test handle Ctrl-C and exit by themselves, and bash would then go on.
+trap 'exit 130' INT
 
 say() { printf '\n=== %s\n' "$*"; }
 

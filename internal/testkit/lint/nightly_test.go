@@ -88,6 +88,17 @@ func TestNightlyGroupsAreDueByTheirFolders(t *testing.T) {
 	}
 }
 
+func TestNightlyRefusesAMistypedLine(t *testing.T) {
+	t.Parallel()
+	c := newNightlyClone(t)
+	table := []byte("group unit\n  mkae test\n")
+	testutil.Must(t, os.WriteFile(filepath.Join(c.dir, ".ci/groups.txt"), table, 0o644))
+	output, err := c.run(".ci/nightly", "--list")
+	if err == nil || !strings.Contains(output, "2:  mkae test") {
+		t.Errorf("got %v: %s", err, output)
+	}
+}
+
 // A folder that was renamed would never make its groups due again.
 func TestNightlyGroupsNameOnlyFoldersThatExist(t *testing.T) {
 	t.Parallel()
