@@ -149,6 +149,7 @@ func lifeOfTopics(t *testing.T, n, perFile int) map[string]work {
 
 func TestWorkGrowsLinearlyWithTopics(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipUnderRace(t)
 	const few, many = 40, 320
 	for _, layout := range []struct {
 		name                    string
