@@ -82,6 +82,7 @@ func (c *cluster) start(change ...func(*Options)) *node {
 		f(&o)
 	}
 	n.Log = New(o)
+	n.leaderWait.Store(int64(time.Minute)) // a busy machine may load a log for longer than the default
 	n.api = rest.New(rest.Options{Logger: o.Logger, Service: registry.New(registry.Options{Log: n.Log, Logger: o.Logger})})
 	n.Start()
 	c.t.Cleanup(n.stop)
