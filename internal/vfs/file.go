@@ -45,14 +45,26 @@ func (f *osFile) called() string {
 	return f.name
 }
 
+// maxReadBytes bounds one read. The kernel pins up to 31 folios of the page cache while it copies
+// them, and a folio can have 2 MiB. A control group cannot reclaim those, so a few reads of huge
+// batches would get the broker killed.
+const maxReadBytes = 4 << 20
+
+// Pread is one pread(2), which may be short. It returns 0 at the end of the file.
+func Pread(fd int, p []byte, off int64) (int, error) {
+	for {
+		n, err := unix.Pread(fd, p[:min(len(p), maxReadBytes)], off)
+		if err != unix.EINTR {
+			return n, err
+		}
+	}
+}
+
 // ReadAt follows io.ReaderAt: n < len(p) comes with an error, io.EOF at the end of the file.
 func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	n := 0
 	for n < len(p) {
-		m, err := unix.Pread(f.fd, p[n:], off+int64(n))
-		if err == unix.EINTR {
-			continue
-		}
+		m, err := Pread(f.fd, p[n:], off+int64(n))
 		if err != nil {
 			return n, f.fail("pread", err)
 		}

@@ -78,10 +78,7 @@ func (v Volume) Open(name string, flag Flag) (f File, err error) {
 // ReadBlocks reads into an aligned buffer until it is full or the file ends. It does not allocate.
 func ReadBlocks(f File, buffer []byte, position int64) (n int, err error) {
 	for n < len(buffer) && n%BlockBytes == 0 { // a direct read cannot continue inside a block
-		read, err := unix.Pread(f.FD(), buffer[n:], position+int64(n))
-		if err == unix.EINTR {
-			continue
-		}
+		read, err := Pread(f.FD(), buffer[n:], position+int64(n))
 		if err != nil || read == 0 {
 			return n, err
 		}

@@ -5,6 +5,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"kaas/internal/vfs"
 )
 
 const (
@@ -76,14 +78,14 @@ func Load(fd int, offset int64, length int, mem []byte) error {
 	// Older kernels, slices without a map, and pages that cannot be read: reading fills the page cache, or tells why not.
 	buf := make([]byte, min(length, populateStepBytes))
 	for at := 0; at < length; {
-		n, err := unix.Pread(fd, buf[:min(len(buf), length-at)], offset+int64(at))
-		if err != nil && err != unix.EINTR {
+		n, err := vfs.Pread(fd, buf[:min(len(buf), length-at)], offset+int64(at))
+		if err != nil {
 			return err
 		}
-		if err == nil && n == 0 {
+		if n == 0 {
 			return io.ErrUnexpectedEOF
 		}
-		at += max(n, 0)
+		at += n
 		yieldCPU()
 	}
 	return nil

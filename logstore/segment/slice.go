@@ -5,8 +5,6 @@ import (
 	"io"
 	"math"
 
-	"golang.org/x/sys/unix"
-
 	"kaas/codec/batch"
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
@@ -262,14 +260,14 @@ func (s *Slice) OnNetwork() bool {
 
 func (s *Slice) copyBlock(b []byte) error {
 	for at := 0; at < len(b); {
-		n, err := unix.Pread(s.FD, b[at:], s.Offset+int64(at))
+		n, err := vfs.Pread(s.FD, b[at:], s.Offset+int64(at))
 		if err == nil && n == 0 {
 			err = io.ErrUnexpectedEOF
 		}
-		if err != nil && err != unix.EINTR {
+		if err != nil {
 			return blockError(err)
 		}
-		at += max(n, 0)
+		at += n
 	}
 	return nil
 }
