@@ -67,6 +67,7 @@ func (c *checkers) keep(schema *state.Schema, compiled *state.Compiled) {
 // error says only that this is not possible now.
 func (s *Service) Compile(ctx context.Context, image *state.Image, schema *state.Schema) (*state.Compiled, error) {
 	w := s.newWorker(ctx)
+	w.forProduce = true
 	defer w.close()
 	var compiled *state.Compiled
 	err := w.run(image, func() error {

@@ -27,6 +27,9 @@ type lane struct {
 	stay time.Duration
 }
 
+// yieldingBytes is the estimate above which a parse waits while full sockets have its memory.
+const yieldingBytes = 2 << 20
+
 // newLanes gives the large schemas at most half of the processors.
 func newLanes(share *budget.Share) []lane {
 	places := func(least, bytes int64) chan struct{} {
@@ -45,6 +48,8 @@ type worker struct {
 	*Service
 	ctx   context.Context
 	image *state.Image
+	// forProduce is set if records wait for the worker. They fill the sockets, so it cannot wait for those.
+	forProduce bool
 
 	// lane is the index of the lane in which the request has a place, or noLane.
 	lane    int
@@ -105,6 +110,10 @@ func (w *worker) step(bytes int64) error {
 	if err := w.ctx.Err(); err != nil {
 		return unavailable(err)
 	}
+	if bytes > yieldingBytes && !w.forProduce && !w.memory.share.MayOverdraw() {
+		w.await = w.awaitSockets
+		return errAgain
+	}
 	wanted, last := max(w.lane, 0), len(w.lanes)-1
 	if wanted == w.lane && wanted < last && time.Since(w.entered) > w.lanes[wanted].stay {
 		wanted++
@@ -131,6 +140,20 @@ func (w *worker) step(bytes int64) error {
 		return err
 	}
 	return errAgain
+}
+
+// awaitSockets polls, because the kernel does not say when its buffers have drained.
+func (w *worker) awaitSockets() error {
+	w.memory.share.CountWaiting(1)
+	defer w.memory.share.CountWaiting(-1)
+	for !w.memory.share.MayOverdraw() {
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-w.ctx.Done():
+			return w.ctx.Err()
+		}
+	}
+	return nil
 }
 
 // keep counts what the request has made and takes out of its lane.

@@ -128,10 +128,11 @@ func TestRequestsShareAParsedReference(t *testing.T) {
 	}
 }
 
+func padded(bytes int) string { return `{"type":"int","pad":"` + strings.Repeat("x", bytes) + `"}` }
+
 func TestSmallSchemasPassLargeOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memregistry.New(registry.Options{}).Service
-		padded := func(bytes int) string { return `{"type":"int","pad":"` + strings.Repeat("x", bytes) + `"}` }
 		leave := s.OccupyLastLane()
 		var large sync.WaitGroup
 		large.Go(func() { expect(t, 0, code(s.Register(t.Context(), trusted, request("s", padded(500_000))))) })
@@ -149,6 +150,31 @@ func TestSmallSchemasPassLargeOnes(t *testing.T) {
 		// A search of the subject does not parse the large version again.
 		defer s.OccupyLastLane()()
 		expect(t, state.CodeNoSchema, code(s.Lookup(t.Context(), trusted, request("s", padded(2)), false)))
+	})
+}
+
+func TestLargeSchemasWaitForFullSockets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := budget.New(256 << 20)
+		b.AddSchemas()
+		r := memregistry.New(registry.Options{Memory: b.Schemas})
+		s := r.Service
+		stored := register(t, s, "stored", padded(100_000))
+		b.Resources.Take(22 << 20)
+		b.Sockets.Take(150 << 20)
+
+		late := code(s.Register(t.Context(), trusted, request("late", padded(100_001))))
+		expect(t, state.CodeTimeout, late)
+		register(t, s, "small", padded(1))
+		_, err := s.Compile(t.Context(), r.Log.Image(), stored.Schema)
+		testutil.Must(t, err)
+
+		var waiting sync.WaitGroup
+		waiting.Go(func() { register(t, s, "waiting", padded(100_002)) })
+		synctest.Wait()
+		expect(t, 1, int(b.Schemas.Usage().Waiting))
+		b.Sockets.Release(150 << 20)
+		waiting.Wait()
 	})
 }
 

@@ -71,6 +71,7 @@ func New(limitBytes int64) Budget {
 	b.Console = add("console", background, 3, 1)
 	p.shares = slices.DeleteFunc(slices.Clone(b.all), func(s *Share) bool { return s == b.Sockets })
 	p.resources, p.connections, p.sockets = b.Resources, b.Connections, b.Sockets
+	p.requests = b.Requests
 
 	// Few brokers have much of each kind of stored state, so most of its memory is common.
 	for _, share := range []*Share{b.Groups, b.Transactions, b.Resources, b.Segments} {

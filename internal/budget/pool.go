@@ -29,6 +29,7 @@ type pool struct {
 	shares []*Share // those in the heap
 	// These tell how much memory the kernel needs.
 	resources, connections, sockets *Share
+	requests                        *Share
 
 	totalBytes  int64
 	stateBytes  int64 // for state and caches
@@ -117,13 +118,25 @@ func (p *pool) stateLimitBytes() int64 {
 	return p.stateBytes - min(p.overdraftBytes, objectBytes)
 }
 
-// yieldToKernel lowers the minimum of a share of work while full sockets have the memory that it was
-// planned in. It keeps three quarters, because only that work empties them.
-func (p *pool) yieldToKernel(s *Share) {
-	planned := s.PlannedBytes()
-	lackingBytes := max(planned-p.roomOf(s), 0)
-	excessBytes := max(p.socketBytes()-p.sockets.PlannedBytes(), 0)
-	s.minimumBytes.Store(planned - min(lackingBytes, excessBytes, planned/4))
+// yieldToKernel lowers the minimum of requests while full sockets have the memory that it was
+// planned in. It keeps three quarters, because only requests empty them.
+func (p *pool) yieldToKernel() {
+	planned := p.requests.PlannedBytes()
+	p.requests.minimumBytes.Store(planned - min(p.displacedBytes(), planned/4))
+}
+
+// displacedBytes is what requests lack of their planned size because sockets exceed their share.
+func (p *pool) displacedBytes() int64 {
+	excessBytes := p.socketBytes() - p.sockets.PlannedBytes()
+	if excessBytes <= 0 {
+		return 0
+	}
+	return min(max(p.requests.PlannedBytes()-p.roomOf(p.requests), 0), excessBytes)
+}
+
+// MayOverdraw is false while full sockets have the memory that is kept for the share's overdraft.
+func (s *Share) MayOverdraw() bool {
+	return s == nil || s.pool == nil || s.pool.displacedBytes() == 0
 }
 
 // socketBytes is what the buffers of sockets were last measured to hold.
@@ -243,7 +256,7 @@ func (s *Share) OnLimitChange(changed func()) {
 // theirs or keep something. It also sets the minimum of Requests. One goroutine calls it regularly.
 func (b *Budget) Reclaim() {
 	if b.pool != nil {
-		b.pool.yieldToKernel(b.Requests)
+		b.pool.yieldToKernel()
 	}
 	const stepsPerShare = 64 // smaller changes are not worth a call
 	for _, s := range b.all {
