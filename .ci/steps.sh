@@ -43,7 +43,7 @@ attempt() {
   shift
   say "$name: $*"
   sync # so that no broker waits behind the write-back of the last command
-  "$@" 2>&1 | tee "$log"
+  "$@" 2>&1 | tee --ignore-interrupts "$log" # which keeps what a command prints after Ctrl-C
   status=${PIPESTATUS[0]}
   count_tests "$log"
   if unexpected_skips "$name" "$log" >"$log.skips"; then
