@@ -27,7 +27,7 @@ type lane struct {
 	stay time.Duration
 }
 
-// yieldingBytes is the estimate above which a parse waits while full sockets have its memory.
+// yieldingBytes is the estimate above which a parse waits while sockets need its memory.
 const yieldingBytes = 2 << 20
 
 // newLanes gives the large schemas at most half of the processors.

@@ -161,7 +161,8 @@ func TestLargeSchemasWaitForFullSockets(t *testing.T) {
 		s := r.Service
 		stored := register(t, s, "stored", padded(100_000))
 		b.Resources.Take(22 << 20)
-		b.Sockets.Take(150 << 20)
+		b.Sockets.Take(60 << 20)
+		b.Requests.CountWaiting(1)
 
 		late := code(s.Register(t.Context(), trusted, request("late", padded(100_001))))
 		expect(t, state.CodeTimeout, late)
@@ -173,7 +174,7 @@ func TestLargeSchemasWaitForFullSockets(t *testing.T) {
 		waiting.Go(func() { register(t, s, "waiting", padded(100_002)) })
 		synctest.Wait()
 		expect(t, 1, int(b.Schemas.Usage().Waiting))
-		b.Sockets.Release(150 << 20)
+		b.Requests.CountWaiting(-1)
 		waiting.Wait()
 	})
 }

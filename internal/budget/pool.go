@@ -118,25 +118,13 @@ func (p *pool) stateLimitBytes() int64 {
 	return p.stateBytes - min(p.overdraftBytes, objectBytes)
 }
 
-// yieldToKernel lowers the minimum of requests while full sockets have the memory that it was
-// planned in. It keeps three quarters, because only requests empty them.
-func (p *pool) yieldToKernel() {
-	planned := p.requests.PlannedBytes()
-	p.requests.minimumBytes.Store(planned - min(p.displacedBytes(), planned/4))
-}
-
-// displacedBytes is what requests lack of their planned size because sockets exceed their share.
-func (p *pool) displacedBytes() int64 {
-	excessBytes := p.socketBytes() - p.sockets.PlannedBytes()
-	if excessBytes <= 0 {
-		return 0
-	}
-	return min(max(p.requests.PlannedBytes()-p.roomOf(p.requests), 0), excessBytes)
-}
-
-// MayOverdraw is false while full sockets have the memory that is kept for the share's overdraft.
-func (s *Share) MayOverdraw() bool {
-	return s == nil || s.pool == nil || s.pool.displacedBytes() == 0
+// yieldToKernel lowers the minimum of a share of work while full sockets have the memory that it was
+// planned in. It keeps three quarters, because only that work empties them.
+func (p *pool) yieldToKernel(s *Share) {
+	planned := s.PlannedBytes()
+	lackingBytes := max(planned-p.roomOf(s), 0)
+	excessBytes := max(p.socketBytes()-p.sockets.PlannedBytes(), 0)
+	s.minimumBytes.Store(planned - min(lackingBytes, excessBytes, planned/4))
 }
 
 // socketBytes is what the buffers of sockets were last measured to hold.
@@ -256,7 +244,7 @@ func (s *Share) OnLimitChange(changed func()) {
 // theirs or keep something. It also sets the minimum of Requests. One goroutine calls it regularly.
 func (b *Budget) Reclaim() {
 	if b.pool != nil {
-		b.pool.yieldToKernel()
+		b.pool.yieldToKernel(b.Requests)
 	}
 	const stepsPerShare = 64 // smaller changes are not worth a call
 	for _, s := range b.all {
@@ -322,11 +310,26 @@ func kernelObjectBytes(resourceBytes, connectionBytes int64) int64 {
 }
 
 func (p *pool) kernelEstimateBytes() int64 {
-	connections := p.connections.UsedBytes()
-	objects := kernelObjectBytes(p.resources.UsedBytes(), connections)
-	// The buffers of many sockets fill faster than the heap can shrink, so they count in advance.
-	expected := min(2*connections, p.sockets.PlannedBytes()/2*3)
-	return objects + max(expected, p.socketBytes())
+	objects := kernelObjectBytes(p.resources.UsedBytes(), p.connections.UsedBytes())
+	return objects + p.socketEstimateBytes()
+}
+
+// socketEstimateBytes counts the buffers of many sockets in advance, because they fill faster than
+// the heap can shrink.
+func (p *pool) socketEstimateBytes() int64 {
+	expected := min(2*p.connections.UsedBytes(), p.sockets.PlannedBytes()/2*3)
+	return max(expected, p.socketBytes())
+}
+
+// MayOverdraw is false while sockets need the memory that is kept for the share's overdraft. They
+// fill as soon as requests wait for the pool.
+func (s *Share) MayOverdraw() bool {
+	if s == nil || s.pool == nil {
+		return true
+	}
+	p := s.pool
+	poolIsShort := p.requests.waiters() > 0 && p.requests.LimitBytes() < p.workBytes
+	return !poolIsShort || p.socketEstimateBytes() <= p.sockets.PlannedBytes()
 }
 
 // KernelLoanBytes returns by how much the heap's target must fall to leave the kernel its memory.

@@ -147,6 +147,22 @@ func TestRequestsYieldToFullSockets(t *testing.T) {
 	}
 }
 
+func TestOverdraftYieldsToTheSocketsOfWaitingRequests(t *testing.T) {
+	t.Parallel()
+	b := crowded()
+	if !b.Schemas.MayOverdraw() {
+		t.Error("it yields to idle connections")
+	}
+	b.Requests.CountWaiting(1)
+	if b.Schemas.MayOverdraw() {
+		t.Error("it does not yield before the sockets have been measured")
+	}
+	b.Connections.Release(b.Connections.UsedBytes())
+	if !b.Schemas.MayOverdraw() {
+		t.Error("it yields to a few connections")
+	}
+}
+
 func TestFewPartitionsLeaveRoomForTheRegistrysWork(t *testing.T) {
 	t.Parallel()
 	b := New(256 << 20)

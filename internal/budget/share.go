@@ -190,6 +190,8 @@ func (s *Share) Shortages() int64 {
 	return s.shortages.Load()
 }
 
+func (s *Share) waiters() int64 { return s.waiting.Load() + s.waitingElsewhere.Load() }
+
 // CountWaiting records that delta more, or fewer, wait in a queue of the share's owner.
 func (s *Share) CountWaiting(delta int) {
 	if s != nil {
@@ -246,7 +248,7 @@ func (s *Share) Usage() Usage {
 		Name:       s.name,
 		LimitBytes: s.LimitBytes(),
 		UsedBytes:  s.UsedBytes(),
-		Waiting:    s.waiting.Load() + s.waitingElsewhere.Load(),
+		Waiting:    s.waiters(),
 		Waits:      s.waits.Load(),
 		Refusals:   s.refusals.Load(),
 		Evictions:  s.evictions.Load(),
