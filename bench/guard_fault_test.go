@@ -36,9 +36,9 @@ func TestGuardCatches(t *testing.T) {
 		{"allocation", "allocations", "allocations, produce, small: "},
 		{"syscall", "syscalls", "getppid"},
 		{"write", "syscalls", "syscalls, produce, small, durable: "}, // a wake is one, too
-		{"slow-commit", "time", "ack p50, paced"},
-		{"stall", "time", "ack p99, paced"},
-		{"double-write", "time", "device bytes, "},
+		{"slow-commit", "time/paced", "ack p50, paced"},
+		{"stall", "time/paced", "ack p99, paced"},
+		{"double-write", "time/paced", "device bytes, paced"},
 	} {
 		t.Run(cmp.Or(c.fault, "none"), func(t *testing.T) {
 			t.Setenv("KAAS_GUARD_FAULT", c.fault)
