@@ -37,7 +37,8 @@ func TestExampleOfTheGuideInAnotherModule(t *testing.T) {
 	run := func(dir, program string, args ...string) string {
 		cmd := exec.CommandContext(t.Context(), program, args...)
 		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "GOPROXY=off", "GOWORK=off")
+		// make race turns cgo on, with which the whole tree would be compiled again.
+		cmd.Env = append(os.Environ(), "GOPROXY=off", "GOWORK=off", "CGO_ENABLED=0")
 		output, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s %v: %v\n%s", program, args, err, output)
