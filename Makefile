@@ -205,11 +205,12 @@ overload: build
 power: build
 	KAAS_BIN=$(abspath kaas) $(SUITE) -tags power -timeout 20m $(PROFILED) ./e2e/power
 
-# Failed writes and power failures below Debian's kernels, in QEMU. It runs one case, and make nightly-kernels all.
+# Failed writes and power failures below Debian's kernels, in QEMU. It runs one case, and make nightly all.
 # Needs Debian 12 on amd64, root, /dev/fuse, qemu-system-x86, busybox-static, kmod, xz-utils and xfsprogs.
 ## End-to-end tests: a failed write under Debian's kernel, in QEMU
 kernels: build
-	KAAS_BIN=$(abspath kaas) $(SUITE) -tags power,kernels -timeout 1h -run '^TestKernel' $(TESTFLAGS) $(PROFILED) ./e2e/power
+	KAAS_BIN=$(abspath kaas) $(SUITE) -tags power,kernels -timeout 1h $(TESTFLAGS) \
+	  -run '$(or $(value RUN),^TestKernel)' -skip '$(value SKIP)' $(PROFILED) ./e2e/power
 
 # Apache Kafka's Java protocol classes and admin client against the built binary, the latter also against Apache Kafka.
 ## End-to-end tests: Kafka's Java protocol classes and admin client

@@ -16,8 +16,8 @@ import (
 	"kaas/internal/testkit/testutil"
 )
 
-// TestFullSockets runs the loads that fill the kernel's buffers. make nightly-kernels also runs it
-// under version 2 of cgroups, which counts those buffers against the limit.
+// TestFullSockets runs the loads that fill the kernel's buffers. The group kernel-memory also runs
+// it under version 2 of cgroups, which counts those buffers against the limit.
 func TestFullSockets(t *testing.T) {
 	testutil.Nightly(t, "it takes half a minute")
 	r := newRun(t, size{limitMiB: 128, factor: 10, openFiles: 4096})
