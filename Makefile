@@ -57,9 +57,9 @@ goflags:
 # Tests also wait, so more packages run at once than there are cores.
 PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
 
-# The targets of tests take RUN=PATTERN, and those of unit tests also PKG='./broker ./netio'.
-# Make must not expand a dollar sign in RUN.
-CHOSEN_TESTS = $(if $(value RUN),-run '$(value RUN)') $(TESTFLAGS)
+# The targets of tests take RUN=PATTERN and SKIP=PATTERN, and those of unit tests also
+# PKG='./broker ./netio'. Make must not expand a dollar sign in a pattern.
+CHOSEN_TESTS = $(if $(value RUN),-run '$(value RUN)') $(if $(value SKIP),-skip '$(value SKIP)') $(TESTFLAGS)
 # The slowest packages start first, so that none runs alone at the end.
 UNIT_TESTS   = $(PACKAGES_AT_ONCE) $(CHOSEN_TESTS) $(or $(PKG),./server ./mirror ./...)
 
@@ -209,8 +209,8 @@ power: build
 # Needs Debian 12 on amd64, root, /dev/fuse, qemu-system-x86, busybox-static, kmod, xz-utils and xfsprogs.
 ## End-to-end tests: a failed write under Debian's kernel, in QEMU
 kernels: build
-	KAAS_BIN=$(abspath kaas) $(SUITE) -tags power,kernels -timeout 1h $(TESTFLAGS) \
-	  -run '$(or $(value RUN),^TestKernel)' -skip '$(value SKIP)' $(PROFILED) ./e2e/power
+	KAAS_BIN=$(abspath kaas) $(SUITE) -tags power,kernels -timeout 1h -run '^TestKernel' $(CHOSEN_TESTS) \
+	  $(PROFILED) ./e2e/power
 
 # Apache Kafka's Java protocol classes and admin client against the built binary, the latter also against Apache Kafka.
 ## End-to-end tests: Kafka's Java protocol classes and admin client

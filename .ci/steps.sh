@@ -68,7 +68,7 @@ step() {
 # print_timings 'NAME RESULT SECONDS BUDGET'...
 print_timings() {
   printf '%s\n' "$@" | awk -v unit="$(cat "$unit_file" 2>/dev/null)" '{
-    printf "%-12s %-6s %5d s", $1, $2, $3
+    printf "%-13s %-6s %5d s", $1, $2, $3
     if (unit) printf " = %5.2f units", $3 / unit
     printf ", budget %5.2f units%s\n", $4, (unit && $3 > $4 * unit ? ", OVER BUDGET" : "")
   }'
