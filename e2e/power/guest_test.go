@@ -83,7 +83,9 @@ func (g *guest) boot() {
 		"-cpu", "qemu64,-cx16", "-smp", fmt.Sprint(g.cpus),
 		"-nodefaults", "-display", "none", "-no-reboot",
 		"-kernel", filepath.Join(g.dir, "kernel"), "-initrd", filepath.Join(g.dir, "initrd"),
-		"-append", "console=ttyS0 no_timer_check loglevel=2 panic=-1 mitigations=off cryptomgr.notests",
+		// e2e/faults/nfs-guest gives the reason for tsc=reliable.
+		"-append", "console=ttyS0 no_timer_check tsc=reliable loglevel=2 panic=-1 "+
+			"mitigations=off cryptomgr.notests",
 		"-serial", "stdio", "-serial", "tcp:"+serial.Addr().String()+",nodelay=on",
 		"-drive", "file="+g.volume.Device+",format=raw,if=virtio,werror=report,file.locking=off",
 		"-device", "virtio-net-pci,netdev=net,romfile=",
