@@ -95,7 +95,7 @@ func backlog(c *kgo.Client, partitions int32, valueBytes int) error {
 // fillState makes transactional ids until they are refused.
 func (b *borrower) fillState() {
 	admin := b.admin()
-	process.Must(b.t, admin.FindTxnCoordinators(b.t.Context(), "any").Error())
+	b.findCoordinator(admin.FindTxnCoordinators)
 	b.awaitCoordinators(admin)
 	var all sync.WaitGroup
 	for worker := range 32 {

@@ -3,6 +3,7 @@
 package overload
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/e2e/process"
@@ -168,9 +170,21 @@ func (r *run) prepare() {
 	for i := range r.wideTopics {
 		create(fmt.Sprint("wide-", i), widePartitions, nil)
 	}
-	process.Must(r.t, admin.FindGroupCoordinators(r.t.Context(), bystanderName).Error())
-	process.Must(r.t, admin.FindTxnCoordinators(r.t.Context(), bystanderName).Error())
+	r.findCoordinator(admin.FindGroupCoordinators)
+	r.findCoordinator(admin.FindTxnCoordinators)
 	r.awaitCoordinators(admin)
+}
+
+// findCoordinator makes the broker create a coordinator's topic. It retries as clients do.
+func (r *run) findCoordinator(find func(context.Context, ...string) kadm.FindCoordinatorResponses) {
+	process.Eventually(r.t, "a coordinator is available", func() bool {
+		err := find(r.t.Context(), bystanderName).Error()
+		if errors.Is(err, kerr.CoordinatorNotAvailable) {
+			return false
+		}
+		process.Must(r.t, err)
+		return true
+	})
 }
 
 func (r *run) awaitCoordinators(admin *kadm.Client) {
