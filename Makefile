@@ -57,7 +57,7 @@ goflags:
 # Tests also wait, so more packages run at once than there are cores.
 PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
 
-# The targets of tests take RUN=PATTERN and SKIP=PATTERN, and those of unit tests also
+# A target with CHOSEN_TESTS takes RUN=PATTERN and SKIP=PATTERN, and one with UNIT_TESTS also
 # PKG='./broker ./netio'. Make must not expand a dollar sign in a pattern.
 CHOSEN_TESTS = $(if $(value RUN),-run '$(value RUN)') $(if $(value SKIP),-skip '$(value SKIP)') $(TESTFLAGS)
 # The slowest packages start first, so that none runs alone at the end.
