@@ -24,7 +24,7 @@ faults: $(if $(BINARY),,build) $(if $(KAAS_NIGHTLY),bin/kaas-nofence bench-base)
 cephfs: export FAULTS_VOLUME = cephfs
 cephfs: $(if $(BINARY),,build)
 	rm -rf bin/$(FAULTS_NAME)-logs
-	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) -run '$(or $(value RUN),$(CEPHFS_TESTS))' $(PROFILED) ./e2e/faults
+	$(FAULTS_TEST) -exec $(abspath e2e/faults/sandbox) -run '$(CEPHFS_TESTS)' $(CHOSEN_TESTS) $(PROFILED) ./e2e/faults
 
 # A real GlusterFS that fills again and again. Needs root, micromamba, loop devices and glusterfs-server.
 ## Cluster mode tests: a full volume on a real GlusterFS
