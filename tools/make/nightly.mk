@@ -1,6 +1,6 @@
 # make nightly, and the targets that only its groups use. .ci/groups.txt lists the groups.
 
-.PHONY: nightly nightly-due long-unit long-crash long-e2e long-streams guard-catches
+.PHONY: nightly nightly-due long-unit long-crash long-e2e long-walks long-streams guard-catches
 
 ## Nightly: all groups, for hours; make nightly-GROUP runs one of .ci/groups.txt
 nightly:
@@ -30,12 +30,16 @@ long-crash:
 	  -explore.limit=$(EXPLORE_LIMIT) -fault.stride=1 -derived.samples=5 -metamorphic.for=1m
 
 E2E_TEST = KAAS_BIN=$(abspath kaas) $(SUITE) -tags e2e -timeout 1h $(PROFILED)
-long-e2e: export KAAS_WALKS ?= 50
+RANDOM_WALKS = ^TestRandom
 long-e2e: build kaas-bench
 	$(E2E_TEST) ./e2e -parallel 8 -run TestDeadlinesAsKafka
-	$(E2E_TEST) ./e2e -skip TestDeadlinesAsKafka -cleaner.steps=400
+	$(E2E_TEST) ./e2e -skip 'TestDeadlinesAsKafka|$(RANDOM_WALKS)' -cleaner.steps=400
 	$(E2E_TEST) ./e2e -run TestColdReadsStallNoLoop -cold.backlog=1000000000 -cold.memory=200000000
 	$(E2E_TEST) $(filter-out ./e2e,$(call packages_with_tag,e2e))
+
+long-walks: export KAAS_WALKS ?= 50
+long-walks: build
+	$(E2E_TEST) ./e2e -run '$(RANDOM_WALKS)'
 
 long-streams: build
 	bin="$$(e2e/kubernetes/build)" && KUBERNETES_BIN="$$bin" KAAS_E2E_TARGET=cluster $(E2E_TEST) ./e2e \
