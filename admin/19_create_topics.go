@@ -360,7 +360,7 @@ func (a *Admin) createdTopic(r *codec.Request, topic *newTopic) kmsg.CreateTopic
 		value.Name, value.ReadOnly, value.IsSensitive = entry.Key.Name, entry.ReadOnly, entry.Key.Sensitive()
 		value.Source = int8(entry.Source)
 		if !entry.Null && !value.IsSensitive {
-			value.Value = kmsg.StringPtr(entry.Value)
+			value.Value = valueOrNull(entry.Value)
 		}
 		result.Configs = append(result.Configs, value)
 	}

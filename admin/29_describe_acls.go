@@ -46,7 +46,7 @@ func (a *Admin) describeACLs(r *codec.Request, request *kmsg.DescribeACLsRequest
 	at := map[auth.Resource]int{}
 	for _, account := range a.Users.Accounts() {
 		for _, b := range account.Bindings() {
-			if !filter.Matches(&b) {
+			if !filter.Matches(&b) || bindingTooLong(&b) {
 				continue
 			}
 			i, seen := at[b.Resource]

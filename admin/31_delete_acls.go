@@ -89,6 +89,9 @@ func (a *Admin) deleteACLs(r *codec.Request, request *kmsg.DeleteACLsRequest) {
 			a.Logger.Info("a request deleted an ACL", "of", acl.Principal, "from", acl.Host, "permission", acl.PermissionType.String(),
 				"operation", acl.Operation.String(), "resourceType", acl.ResourceType.String(), "resource", acl.ResourceName, r.Caller())
 		}
+		if bindingTooLong(&removed[j].Binding) {
+			continue
+		}
 		for _, i := range matches[removed[j].Binding] {
 			response.Results[i].MatchingACLs = append(response.Results[i].MatchingACLs, acl)
 		}

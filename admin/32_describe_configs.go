@@ -79,12 +79,12 @@ func (a *Admin) describeConfigs(r *codec.Request, request *kmsg.DescribeConfigsR
 		if failure == nil && resource.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
 			result.Configs = a.describedLogger(resource, result.Configs)
 		}
-		if failure == nil && a.asksMirrorStatus(resource, request.Version) {
+		if failure == nil && a.asksMirrorStatus(resource) {
 			a.refreshMirror(resource)
-			result.Configs = append(result.Configs, describedMirrorEntry(report.Key, a.MirrorReport()))
+			result.Configs = append(result.Configs, report.Entries(report.Key, a.MirrorReport())...)
 		}
 		if failure == nil && a.asksMirrorPath(resource) {
-			result.Configs = append(result.Configs, describedMirrorEntry(report.PathKey, a.MirrorPath(resource.ResourceName)))
+			result.Configs = append(result.Configs, report.Entries(report.PathKey, a.MirrorPath(resource.ResourceName))...)
 		}
 		if key != "" {
 			bare := describedResource(resource, nil)
@@ -178,14 +178,14 @@ func describedConfig(entry *config.Entry, request *kmsg.DescribeConfigsRequest) 
 	described.Source, described.IsDefault = kmsg.ConfigSource(entry.Source), entry.Source == config.SourceDefault
 	described.ConfigType = kmsg.ConfigType(entry.Key.Type.TypeCode())
 	if !entry.Null && !described.IsSensitive {
-		described.Value = kmsg.StringPtr(entry.Value)
+		described.Value = valueOrNull(entry.Value)
 	}
 	if request.IncludeSynonyms {
 		for _, value := range entry.Synonyms {
 			synonym := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
 			synonym.Name, synonym.Source = value.Name, kmsg.ConfigSource(value.Source)
 			if !described.IsSensitive {
-				synonym.Value = kmsg.StringPtr(value.Value)
+				synonym.Value = valueOrNull(value.Value)
 			}
 			described.ConfigSynonyms = append(described.ConfigSynonyms, synonym)
 		}

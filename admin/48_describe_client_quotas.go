@@ -59,6 +59,9 @@ func (a *Admin) describeClientQuotas(r *codec.Request, request *kmsg.DescribeCli
 	response.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
 	found := a.matchingQuotas(request)
 	for _, entity := range slices.SortedFunc(maps.Keys(found), compareQuotaEntities) {
+		if tooLong(entity.User.Value, entity.ClientID.Value) {
+			continue
+		}
 		entry, values := kmsg.NewDescribeClientQuotasResponseEntry(), found[entity]
 		for _, entityType := range []string{quotaEntityUser, quotaEntityClientID, quotaEntityIP} {
 			if name := quotaEntityPart(&entity, entityType); name.Present {

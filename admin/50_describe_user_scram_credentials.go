@@ -46,7 +46,7 @@ func (a *Admin) describeUserScramCredentials(r *codec.Request, request *kmsg.Des
 	response.ErrorMessage = kmsg.StringPtr("") // as Kafka
 	if len(request.Users) == 0 {
 		for _, account := range a.Users.Accounts() {
-			if infos := a.credentialInfos(account); len(infos) > 0 {
+			if infos := a.credentialInfos(account); len(infos) > 0 && !tooLong(account.Name) {
 				response.Results = append(response.Results, scramResult(account.Name, infos, nil))
 			}
 		}

@@ -61,6 +61,9 @@ func (a *Admin) listConfigResources(r *codec.Request, request *kmsg.ListConfigRe
 			continue
 		}
 		for _, name := range a.configResources(kind) {
+			if tooLong(name) {
+				continue
+			}
 			resource := kmsg.NewListConfigResourcesResponseConfigResource()
 			resource.Name, resource.Type = name, int8(kind)
 			response.ConfigResources = append(response.ConfigResources, resource)

@@ -10,8 +10,8 @@ import (
 
 // asksMirrorStatus reports whether the description of a resource gets the entry mirror.status. The
 // entry can be larger than other clients expect, so it is only for requests that name it.
-func (a *Admin) asksMirrorStatus(resource *kmsg.DescribeConfigsRequestResource, version int16) bool {
-	return a.MirrorReport != nil && version >= report.MinVersion &&
+func (a *Admin) asksMirrorStatus(resource *kmsg.DescribeConfigsRequestResource) bool {
+	return a.MirrorReport != nil &&
 		resource.ResourceType == kmsg.ConfigResourceTypeBroker && resource.ResourceName != "" &&
 		slices.Contains(resource.ConfigNames, report.Key)
 }

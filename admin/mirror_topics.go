@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,13 +28,4 @@ func (a *Admin) askForTopicID(principal string, topic *meta.KafkaTopic) {
 func (a *Admin) asksMirrorPath(resource *kmsg.DescribeConfigsRequestResource) bool {
 	return a.MirrorPath != nil && resource.ResourceType == kmsg.ConfigResourceTypeTopic &&
 		slices.Contains(resource.ConfigNames, report.PathKey)
-}
-
-// describedMirrorEntry is a read-only entry whose value is JSON.
-func describedMirrorEntry(key string, content any) kmsg.DescribeConfigsResponseResourceConfig {
-	value, _ := json.Marshal(content) // only strings, integers and booleans, so it cannot fail
-	described := kmsg.NewDescribeConfigsResponseResourceConfig()
-	described.Name, described.Value, described.ReadOnly = key, new(string(value)), true
-	described.Source, described.ConfigType = kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeString
-	return described
 }

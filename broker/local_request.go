@@ -14,6 +14,7 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/bufpool"
+	"kaas/internal/limits"
 )
 
 // localSessions numbers the sessions without a socket. Their ids have the highest bit, which no connection's has.
@@ -54,8 +55,13 @@ func (b *Broker) dispatchLocal(session *codec.Session, clientID []byte, request 
 		done(nil, fmt.Errorf("this broker does not serve %s", kmsg.NameForKey(request.Key())))
 		return
 	}
+	body := request.AppendTo([]byte{})
+	if body == nil {
+		done(nil, fmt.Errorf("a name or value has more than %d bytes", limits.StringBytes))
+		return
+	}
 	frame := bufpool.Get(0)
-	frame.B = request.AppendTo(frame.B[:0])
+	frame.B = body
 	sink := &localSink{response: request.ResponseKind(), done: done}
 	r := codec.NewRequest(api, codec.Header{Key: api.Key, Version: request.GetVersion(), ClientID: clientID}, frame.B, frame, session, sink, time.Now(), nil)
 	sink.headerBytes = r.ReplyHeaderBytes()

@@ -240,8 +240,9 @@ func (r *Request) RespondVersion(response kmsg.Response, version int16) {
 		size.editMessage = explain(r.answer.refusal)
 	}
 	size.measure(response)
-	if size.longest > limits.StringBytes && !response.IsFlexible() {
-		r.closeConn(fmt.Errorf("%s v%d: the response has a string of %d bytes, and this version can encode at most %d", kmsg.NameForKey(r.Key), version, size.longest, limits.StringBytes))
+	if size.longest > limits.StringBytes {
+		r.closeConn(fmt.Errorf("%s v%d: the response has a string of %d bytes; at most %d are allowed",
+			kmsg.NameForKey(r.Key), version, size.longest, limits.StringBytes))
 		return
 	}
 	replyBytes := maxReplyHeader + int(size.encoded)

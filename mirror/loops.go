@@ -2,8 +2,6 @@ package mirror
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -162,14 +160,9 @@ func (s *syncer) duePaths(next *upstream, names []string) (due []string) {
 }
 
 func sitesIn(entries []kmsg.DescribeConfigsResponseResourceConfig) ([]report.Site, error) {
-	var path report.Path
-	for _, e := range entries {
-		if e.Name != report.PathKey || e.Value == nil {
-			continue
-		}
-		if err := json.Unmarshal([]byte(*e.Value), &path); err != nil {
-			return nil, fmt.Errorf("%s: %w", report.PathKey, err)
-		}
+	path, err := report.Read[report.Path](report.PathKey, entries)
+	if path == nil {
+		return nil, err
 	}
 	return slices.Clone(path.Sites[:min(len(path.Sites), maxPathSites)]), nil
 }

@@ -4,18 +4,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kaas/internal/limits"
 )
 
 // FreshKey, named beside Key, has the broker read all topics and configuration of its source in the
 // next rounds, also if there are many. It has no value.
 const FreshKey = "mirror.status.fresh"
-
-// MinVersion is the first version of DescribeConfigs whose strings can hold a report.
-const MinVersion = 4
 
 // ErrUnsupported is returned for the response of a broker that has no mirroring.
 var ErrUnsupported = errors.New("the broker has no mirroring: it is not kaas, or an older release")
@@ -44,16 +44,40 @@ func Parse(response *kmsg.DescribeConfigsResponse) (*Report, error) {
 		if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
 			return nil, err
 		}
-		for _, entry := range resource.Configs {
-			if entry.Name != Key || entry.Value == nil {
-				continue
-			}
-			var r Report
-			if err := json.Unmarshal([]byte(*entry.Value), &r); err != nil {
-				return nil, fmt.Errorf("%s: %w", Key, err)
-			}
-			return &r, nil
+		if r, err := Read[Report](Key, resource.Configs); r != nil || err != nil {
+			return r, err
 		}
 	}
 	return nil, ErrUnsupported
+}
+
+// Entries returns the content as JSON in read-only entries with one key. There are several if the
+// JSON is longer than a string of the protocol.
+func Entries(key string, content any) (entries []kmsg.DescribeConfigsResponseResourceConfig) {
+	value, _ := json.Marshal(content) // only strings, integers and booleans, so it cannot fail
+	for part := range slices.Chunk(value, limits.StringBytes) {
+		entry := kmsg.NewDescribeConfigsResponseResourceConfig()
+		entry.Name, entry.Value, entry.ReadOnly = key, new(string(part)), true
+		entry.Source, entry.ConfigType = kmsg.ConfigSourceDefaultConfig, kmsg.ConfigTypeString
+		entries = append(entries, entry)
+	}
+	return entries
+}
+
+// Read decodes what Entries has returned. It returns nil if no entry has the key.
+func Read[T any](key string, entries []kmsg.DescribeConfigsResponseResourceConfig) (*T, error) {
+	var value []byte
+	for _, entry := range entries {
+		if entry.Name == key && entry.Value != nil {
+			value = append(value, *entry.Value...)
+		}
+	}
+	if value == nil {
+		return nil, nil
+	}
+	content := new(T)
+	if err := json.Unmarshal(value, content); err != nil {
+		return nil, fmt.Errorf("%s: %w", key, err)
+	}
+	return content, nil
 }

@@ -96,6 +96,9 @@ func (r *validateDeletionRequest) ResponseKind() kmsg.Response { return r.v6.Res
 // AppendTo writes a body that is malformed as v6: the boolean reads as one tagged field, which is cut off.
 func (r *validateDeletionRequest) AppendTo(dst []byte) []byte {
 	dst = r.v6.AppendTo(dst)
+	if dst == nil { // a name is too long, which the client reports
+		return nil
+	}
 	return slices.Insert(dst, len(dst)-1, 1)
 }
 

@@ -140,6 +140,8 @@ func (c *counts) withCounts(topics []kmsg.TopicInfo) []kmsg.TopicInfo {
 }
 
 func status(code int8, detail string) *kmsg.StreamsGroupHeartbeatResponseStatus {
+	// The client chose the names in it, and together they can exceed a string of the protocol.
+	detail = fmt.Sprintf("%.4000s", detail)
 	return &kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: code, StatusDetail: detail}
 }
 
