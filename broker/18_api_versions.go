@@ -130,8 +130,8 @@ func (b *Broker) identify(r *codec.Request) error {
 	if image := b.Images.Load(); request.ClusterID != nil && (*request.ClusterID != image.ClusterID || request.NodeID != image.NodeID) {
 		return kerr.RebootstrapRequired
 	}
-	r.Session.ClientSoftwareName = request.ClientSoftwareName
-	r.Session.ClientSoftwareVersion = request.ClientSoftwareVersion
+	r.Session.ClientSoftwareName = codec.KeptText(request.ClientSoftwareName)
+	r.Session.ClientSoftwareVersion = codec.KeptText(request.ClientSoftwareVersion)
 	if c, ok := r.Session.Context.(*connection); ok {
 		c.meter.SetSoftware(request.ClientSoftwareName, request.ClientSoftwareVersion)
 	}

@@ -10,6 +10,7 @@ import (
 	"kaas/codec/batch"
 	"kaas/coord/txn"
 	"kaas/internal/contain"
+	"kaas/internal/limits"
 )
 
 // A batch that begins a transaction in a partition waits for the coordinator of its transactional id
@@ -17,10 +18,10 @@ import (
 // later Produce requests of the connection wait too, as in Kafka.
 
 // transactionalID returns the id as a string. A connection nearly always sends the same one, so the
-// string is allocated once.
+// string is allocated once, unless it is too long to keep.
 func transactionalID(r *codec.Request, id []byte) string {
 	c, ok := r.Session.Context.(*connection)
-	if !ok {
+	if !ok || len(id) > limits.ClientTextBytes {
 		return string(id)
 	}
 	if c.transactionalID != string(id) {

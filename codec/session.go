@@ -1,5 +1,11 @@
 package codec
 
+import (
+	"strings"
+
+	"kaas/internal/limits"
+)
+
 // Session is what is known about one connection. Its fields are written on the
 // connection's event loop only (on opening, by ApiVersions and by the SASL
 // exchange) and are read by the handlers of later requests of the same
@@ -25,7 +31,7 @@ type Session struct {
 	// RemotePort is the port of the client.
 	RemotePort int32
 	// ClientSoftwareName and ClientSoftwareVersion come with ApiVersions v3+
-	// (KIP-511), empty before.
+	// (KIP-511), empty before. They are cut by KeptText.
 	ClientSoftwareName    string
 	ClientSoftwareVersion string
 }
@@ -36,3 +42,12 @@ const AnonymousPrincipal = "User:ANONYMOUS"
 // CommandsClientName is the client software name that kaas's own commands send in ApiVersions, and
 // their default client id.
 const CommandsClientName = "kaas-cli"
+
+// KeptText returns the part of a client's text that its connection may keep. The budget counts a
+// fixed size for each connection.
+func KeptText(text string) string {
+	if len(text) <= limits.ClientTextBytes {
+		return text
+	}
+	return strings.Clone(text[:limits.ClientTextBytes])
+}

@@ -80,8 +80,13 @@ func (s *tlsSocket) countBuffers() {
 	recount(s.conn.server.config.Memory.Connections, &s.countedBytes, int64(held))
 }
 
-// certificateBytes estimates a client's parsed certificates.
-func certificateBytes(state *tls.ConnectionState) (sum int) {
+// certificateBytes estimates a client's parsed certificates, and what else crypto/tls keeps of its
+// handshake messages.
+func certificateBytes(state *tls.ConnectionState) int {
+	sum := len(state.ServerName) + len(state.OCSPResponse)
+	for _, timestamp := range state.SignedCertificateTimestamps {
+		sum += len(timestamp)
+	}
 	for _, certificate := range state.PeerCertificates {
 		sum += 2<<10 + 2*len(certificate.Raw)
 	}

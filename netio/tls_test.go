@@ -24,6 +24,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kaas/internal/budget"
 	"kaas/internal/bufpool"
 	"kaas/internal/testkit/testutil"
 )
@@ -336,4 +337,17 @@ func TestOversizedHandshake(t *testing.T) {
 	if held := server.handshakes.sharedBytes.Load(); held != 0 {
 		t.Errorf("%d bytes are still counted", held)
 	}
+}
+
+func TestServerNameIsCounted(t *testing.T) {
+	t.Parallel()
+	const nameBytes = 12_000
+	m := budget.New(1 << 30)
+	_, addr := startWithMemory(t, &testHandler{frame: echo}, m, withTLS)
+	config := clientTLS()
+	config.ServerName, config.InsecureSkipVerify = strings.Repeat("n", nameBytes), true
+	expectEcho(t, tls.Client(dial(t, addr), config))
+	testutil.Await(t, "the name is counted", func() bool {
+		return m.Connections.UsedBytes() >= tlsConnectionBytes+nameBytes
+	})
 }

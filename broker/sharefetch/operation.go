@@ -184,7 +184,7 @@ func (o *operation) applySession(change *share.SessionRequest) bool {
 		refuse(request, code, "")
 	case o.epoch == share.OpenSessionEpoch:
 		state := o.conn.ShareState()
-		state.lastGroup.Store(new(o.key.Group))
+		state.lastGroup.Store(new(codec.KeptText(o.key.Group)))
 		if o.conn.Closed() { // a large request runs off the event loop, and may have missed the close
 			s.Disconnect(request.Session.ID, state)
 		}

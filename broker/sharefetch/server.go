@@ -106,7 +106,8 @@ type Conn interface {
 
 // ConnState is what this package keeps in a connection.
 type ConnState struct {
-	// lastGroup is the group of the last share session that it has opened, or nil.
+	// lastGroup is the group of the last share session that it has opened, or nil. It is cut by
+	// codec.KeptText.
 	lastGroup atomic.Pointer[string]
 }
 
@@ -175,7 +176,7 @@ func (s *Server) Disconnect(connectionID uint64, state *ConnState) {
 		return
 	}
 	go func() { // the sessions may have very many partitions
-		groups := map[string]bool{*last: true}
+		groups := s.table.groupsKeptAs(*last)
 		s.sessions.Disconnect(connectionID, func(key share.SessionKey, entries []share.SessionEntry) {
 			groups[key.Group] = true
 			s.releaseLocks(key, entries, func() {})

@@ -3,12 +3,14 @@ package sharefetch
 import (
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kaas/broker/served"
 	"kaas/coord/share"
+	"kaas/internal/limits"
 )
 
 // table has the share partitions that are in memory or being loaded.
@@ -36,6 +38,22 @@ func (t *table) ofGroup(group string) []*sharePartition {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Values(t.groups[group]))
+}
+
+// groupsKeptAs returns the set of groups that a result of codec.KeptText can stand for.
+func (t *table) groupsKeptAs(kept string) map[string]bool {
+	groups := map[string]bool{kept: true}
+	if len(kept) < limits.ClientTextBytes {
+		return groups
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for group := range t.groups {
+		if strings.HasPrefix(group, kept) {
+			groups[group] = true
+		}
+	}
+	return groups
 }
 
 func (t *table) all() (all []*sharePartition) {
