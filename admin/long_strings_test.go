@@ -38,7 +38,7 @@ func TestLongSettingIsDescribedAsNull(t *testing.T) {
 
 func TestLongNamesOfAManifestAreLeftOut(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t, harnessOptions{overrides: kafkaModeWithACLs})
+	h := newHarness(t, harnessOptions{overrides: kafkaModeWithACLs, quotas: true})
 	long := strings.Repeat("x", limits.StringBytes+1)
 	for i, names := range [][2]string{{"alice", "orders"}, {"bob", long}, {long, "orders"}} {
 		user := &meta.KafkaUser{APIVersion: meta.APIVersion, Kind: meta.KindUser}

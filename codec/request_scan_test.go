@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"bytes"
 	"errors"
 	"reflect"
 	"strings"
@@ -71,9 +72,9 @@ func TestLimitsOfARequest(t *testing.T) {
 		refusal string
 	}{
 		{groups("a", name(32_767)), ""},
-		{groups("a", name(32_768)), "Groups has 32768 bytes"},
-		{groups(name(1<<16 + 1)), "at most 32767"},
-		{&kmsg.ConsumerGroupHeartbeatRequest{Version: 1, RackID: kmsg.StringPtr(name(32_768))}, "RackID"},
+		{groups("a", "long"), "Groups has 32768 bytes"},
+		{groups("longer"), "at most 32767"},
+		{&kmsg.ConsumerGroupHeartbeatRequest{Version: 1, RackID: new("long")}, "RackID"},
 		{&kmsg.SyncGroupRequest{Version: 5, GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberAssignment: make([]byte, 1<<20)}}}, ""},
 		{groups(make([]string, limits.RequestEntries)...), ""},
 		{groups(make([]string, limits.RequestEntries+1)...), "262144 list entries"},
@@ -84,7 +85,11 @@ func TestLimitsOfARequest(t *testing.T) {
 	} {
 		into := kmsg.RequestForKey(c.request.Key())
 		into.SetVersion(c.request.GetVersion())
-		err := decodeBody(into, c.request.AppendTo(nil))
+		body := c.request.AppendTo(nil) // which encodes no string above the limit
+		for short, n := range map[string]int{"long": 32_768, "longer": 1<<16 + 1} {
+			body = bytes.ReplaceAll(body, AppendText(nil, short, true), AppendText(nil, name(n), true))
+		}
+		err := decodeBody(into, body)
 		if c.refusal == "" && err != nil || c.refusal != "" && (!errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), c.refusal)) {
 			t.Errorf("case %d: %v, want %q", i, err, c.refusal)
 		}

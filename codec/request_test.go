@@ -141,17 +141,24 @@ func TestRespondLarge(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{10, 200, 3000, 70_000, 3 << 20} {
 		sink := &recordingSink{}
-		request := kmsg.NewPtrMetadataRequest()
-		request.Version = 9
-		r := newTestRequest(t, request, sink, nil)
-		response := kmsg.NewPtrMetadataResponse()
-		cluster := strings.Repeat("x", size)
-		response.ClusterID = &cluster
-		r.Respond(response)
-		var got kmsg.MetadataResponse
-		got.Version = 9
-		if err := got.ReadFrom(sink.reply[9:]); err != nil || got.ClusterID == nil || *got.ClusterID != cluster {
+		r := newTestRequest(t, &kmsg.SyncGroupRequest{Version: 4}, sink, nil)
+		assignment := strings.Repeat("x", size)
+		r.Respond(&kmsg.SyncGroupResponse{MemberAssignment: []byte(assignment)})
+		got := kmsg.SyncGroupResponse{Version: 4}
+		if err := got.ReadFrom(sink.reply[9:]); err != nil || string(got.MemberAssignment) != assignment {
 			t.Errorf("%d bytes: %v", size, err)
+		}
+	}
+}
+
+func TestNoResponseHasALongString(t *testing.T) {
+	t.Parallel()
+	for _, version := range []int16{8, 9} {
+		sink := &recordingSink{}
+		r := newTestRequest(t, &kmsg.MetadataRequest{Version: version}, sink, nil)
+		r.Respond(&kmsg.MetadataResponse{ClusterID: new(strings.Repeat("x", 32_768))})
+		if sink.reply != nil || sink.closed == nil {
+			t.Errorf("v%d: %d bytes were sent, and the connection has %v", version, len(sink.reply), sink.closed)
 		}
 	}
 }

@@ -163,7 +163,7 @@ func (g *generator) change(request kmsg.Request, v reflect.Value) string {
 		v.Set(reflect.New(v.Type().Elem()))
 		return g.change(request, v.Elem())
 	case v.Kind() == reflect.String:
-		v.SetString(g.text(request.IsFlexible()))
+		v.SetString(g.text())
 		return fmt.Sprintf("%d bytes of %.16q", v.Len(), v.String())
 	case v.Kind() == reflect.Slice:
 		v.SetBytes(bytes.Repeat([]byte{pick[byte](g, 0, 0x7f, 0xff)}, pick(g, 0, 3, 70_000, 1_100_000)))
@@ -182,11 +182,8 @@ func (g *generator) change(request kmsg.Request, v reflect.Value) string {
 }
 
 // text is mostly as long as a string may be: a longer one does not get past the decoder.
-func (g *generator) text(flexible bool) string {
+func (g *generator) text() string {
 	n := pick(g, 0, 249, 5_000, limits.GroupMemberIDPrefixBytes, limits.StringBytes, limits.StringBytes)
-	if flexible && g.IntN(4) == 0 {
-		n = pick(g, limits.StringBytes+1, 1<<16+4)
-	}
 	unit := pick(g, "x", "x", "x", "\x00\n", "\xff", "é", "a,", `(?i)[B-\x{1e942}]`, "a{0,999}", `\pL|`)
 	return strings.Repeat(unit, n/len(unit))
 }

@@ -81,7 +81,7 @@ func extremeRound(t *testing.T, seed uint64, long bool) {
 			}
 			for range perVersion {
 				request := validRequest(key, version, b.state.validValues(strings.HasPrefix(name, "Consumer") || g.IntN(4) == 0))
-				changes, clientID := g.distort(request), pick(g, "test", "test", g.text(false))
+				changes, clientID := g.distort(request), pick(g, "test", "test", g.text())
 				last = fmt.Sprintf("%s v%d, client id of %d bytes, %q", name, version, len(clientID), changes)
 				began := time.Now()
 				b.sendExtreme(request, clientID)
