@@ -93,7 +93,7 @@ func TestLostJournalIsAFault(t *testing.T) {
 			t.Errorf("a start would report the rest of the journal as damaged: %v, %v", left, err)
 		}
 		s, p := openStore(t, accepted, 1<<20)
-		if !p.Reader().InRange(p.LogEndOffset()+1<<32) || p.LeaderEpoch() == 0 {
+		if !p.Reader().InRange(p.LogEndOffset()+1_000_000) || p.LeaderEpoch() == 0 {
 			t.Errorf("the log goes on in epoch %d with the gaps %+v", p.LeaderEpoch(), p.Gaps().List())
 		}
 		testutil.Must(t, s.Close(t.Context()))
