@@ -59,10 +59,14 @@ func (v *Value) Canonical() string {
 // AppendString quotes text as Java does, which escapes only what JSON requires.
 func AppendString(dst []byte, text string) []byte {
 	dst = append(dst, '"')
-	for i := range len(text) {
+	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '"', c == '\\':
 			dst = append(dst, '\\', c)
+		case c == 0xed && beginsWithHalf(text[i:]):
+			half, size := DecodeRune(text[i:])
+			dst = fmt.Appendf(dst, `\u%04X`, half)
+			i += size - 1
 		case c >= ' ':
 			dst = append(dst, c)
 		case c >= '\b' && c <= '\r' && c != '\v':

@@ -5,15 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"unicode/utf16"
+	"slices"
 	"unicode/utf8"
 	"unsafe"
 )
 
 // ErrTooLarge is what Tape.Read returns for text with more tokens than it may keep.
 var ErrTooLarge = errors.New("its JSON has too many values")
-
-var errHalfCharacter = errors.New("it escapes only half of a character")
 
 // Tape is an index of a JSON text, with a token for each value and for each member's name, in the
 // order of the text. Token 0 is the whole value. The items of an array follow its token, and the
@@ -85,7 +83,7 @@ func (t *Tape) Next(at int) int {
 }
 
 // Text returns a string's contents, or the literal of another scalar. The result is valid only until
-// the next Read.
+// the next Read. It may have halves of surrogate pairs; see DecodeRune.
 func (t *Tape) Text(at int) string {
 	token, text := &t.tokens[at], t.text
 	if token.escaped {
@@ -182,7 +180,7 @@ func (r *tapeReader) addString() error {
 	if escaped {
 		contents := t.text[start:end]
 		start = len(t.unescaped)
-		t.unescaped, err = appendUnescaped(t.unescaped, contents)
+		t.unescaped, err = appendUnescaped(slices.Grow(t.unescaped, len(contents)), contents)
 		end = len(t.unescaped)
 	}
 	t.tokens = append(t.tokens, token{String, escaped, uint32(start), uint32(end - start)})
@@ -199,10 +197,7 @@ func appendUnescaped(dst, contents []byte) ([]byte, error) {
 		if size == 1 {
 			return dst, errSyntax
 		}
-		if utf16.IsSurrogate(r) {
-			return dst, errHalfCharacter
-		}
-		dst = utf8.AppendRune(append(dst, contents[:at]...), r)
+		dst = appendRune(append(dst, contents[:at]...), r)
 		contents = contents[at+size:]
 	}
 }

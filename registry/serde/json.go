@@ -2,7 +2,6 @@ package serde
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 
@@ -31,9 +30,12 @@ func (c jsonCodec) encoder(string) (*Encoder, error) {
 		return nil, fmt.Errorf("the schema cannot be used: %w", err)
 	}
 	writeText := func(dst, text []byte) ([]byte, error) {
-		if _, err := schema.Check(text, format.CheckSteps(len(text))+extraCheckSteps); err != nil {
-			_, invalid := jsontree.Parse(text) // it quotes a wrong character, which the checker does not
-			return nil, cmp.Or(invalid, err)
+		_, err := schema.Check(text, format.CheckSteps(len(text))+extraCheckSteps)
+		if err != nil && !json.Valid(text) {
+			_, err = jsontree.Parse(text) // it quotes a wrong character, which the checker does not
+		}
+		if err != nil {
+			return nil, err
 		}
 		return append(dst, bytes.TrimSpace(text)...), nil
 	}

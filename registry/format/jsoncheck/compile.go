@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	library "github.com/santhosh-tekuri/jsonschema/v6"
+
+	"kaas/registry/format/ecmaregex"
 )
 
 // What the parts of a checker keep on the heap, besides their texts.
@@ -31,7 +33,7 @@ type builder struct {
 	queue   []*library.Schema
 	// resources has nil for a resource without dynamic anchors.
 	resources map[*library.Schema]*resource
-	patterns  map[*pattern]bool
+	patterns  map[*ecmaregex.Pattern]bool
 	tags      map[*library.Schema][]tag
 	enums     map[*library.Schema]*enum
 	constants map[*library.Schema]*enum
@@ -45,7 +47,7 @@ func build(root *library.Schema) (*checker, error) {
 		checker:   &checker{sizeBytes: checkerBytes + 2*nodeBytes},
 		nodes:     map[*library.Schema]*node{},
 		resources: map[*library.Schema]*resource{},
-		patterns:  map[*pattern]bool{},
+		patterns:  map[*ecmaregex.Pattern]bool{},
 		tags:      map[*library.Schema][]tag{},
 		enums:     map[*library.Schema]*enum{},
 		constants: map[*library.Schema]*enum{},
@@ -55,6 +57,10 @@ func build(root *library.Schema) (*checker, error) {
 	b.checker.root = b.nodeOf(root)
 	for i := 0; i < len(b.queue) && b.err == nil; i++ {
 		b.fill(b.queue[i])
+	}
+	ecmaregex.AddAutomata(slices.Collect(maps.Keys(b.patterns))...)
+	for p := range b.patterns {
+		b.keep(p.Bytes())
 	}
 	return b.checker, b.err
 }
@@ -149,9 +155,8 @@ func spanOf(least, most *int) span {
 
 func (b *builder) patternOf(compiled library.Regexp) *pattern {
 	p, _ := compiled.(*pattern)
-	if p != nil && !b.patterns[p] {
-		b.patterns[p] = true
-		b.keep(p.sizeBytes)
+	if p != nil {
+		b.patterns[p.Pattern] = true
 	}
 	return p
 }
@@ -217,7 +222,7 @@ func (b *builder) objectRules(s *library.Schema) *objectRules {
 		rules.patterns = append(rules.patterns, patternProperty{b.patternOf(compiled), b.nodeOf(subschema)})
 	}
 	slices.SortFunc(rules.patterns, func(x, y patternProperty) int {
-		return strings.Compare(x.pattern.text, y.pattern.text)
+		return strings.Compare(x.pattern.String(), y.pattern.String())
 	})
 	if rules.count == spanOf(nil, nil) && len(rules.properties)+len(rules.patterns) == 0 &&
 		rules.additional == nil && rules.names == nil {

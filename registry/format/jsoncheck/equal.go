@@ -1,9 +1,7 @@
 package jsoncheck
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"hash/maphash"
 	"math"
@@ -13,6 +11,7 @@ import (
 	library "github.com/santhosh-tekuri/jsonschema/v6"
 
 	"kaas/internal/jsontree"
+	"kaas/registry/format/jsondialect"
 )
 
 // Up to these numbers of names and of constants, comparing each is faster than hashing.
@@ -66,13 +65,7 @@ func (b *builder) newEnum(values []any) *enum {
 }
 
 func readEnum(values []any) (*enum, error) {
-	var text bytes.Buffer
-	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(values); err != nil {
-		return nil, err
-	}
-	array := bytes.Clone(bytes.TrimSpace(text.Bytes()))
+	array := slices.Clone(jsondialect.Tree(values).Append(nil, jsontree.Style{Sorted: true}))
 	e := &enum{entries: make([]entry, 0, len(values)), listing: shorten(string(array[1 : len(array)-1]))}
 	if err := e.values.Read(array, jsontree.MaxDepth, math.MaxInt); err != nil {
 		return nil, err

@@ -37,7 +37,8 @@ func hostileCases() []limitCase {
 		{"doubling cycle", `{` + strings.ReplaceAll(strings.Replace(doubling, `"60":true`, `"60":{"$ref":"#"}`, 1), "allOf", "anyOf") + `}`,
 			`1`, format.ErrOutOfSteps},
 		{"wide pattern", `{"pattern":"a{1000}b"}`, long, format.ErrOutOfSteps},
-		{"backtracking", `{"not":{"pattern":"^(?=a)(a+)+$"}}`, `"` + strings.Repeat("a", 80) + `b"`, format.ErrOutOfSteps},
+		{"backtracking", `{"not":{"pattern":"^(a+)+\\1$"}}`, `"` + strings.Repeat("a", 80) + `b"`, format.ErrOutOfSteps},
+		{"memory of a match", `{"pattern":"^(?:(.)\\1)*$"}`, `"` + strings.Repeat("a", 1<<18) + `"`, format.ErrOutOfSteps},
 		{"lengths", many(`{"minLength":19999}`), long, format.ErrOutOfSteps},
 		{"unique items", many(`{"uniqueItems":true}`), `[` + list(2000, "@") + `]`, format.ErrOutOfSteps},
 		{"names", many(`{"required":["a"]}`), `{"a":1,` + long + `:1}`, format.ErrOutOfSteps},
@@ -54,8 +55,7 @@ func TestWorkAndDepthAreBounded(t *testing.T) {
 	for _, c := range hostileCases() {
 		steps := format.CheckSteps(len(c.record))
 		used, err := mustCompile(t, c.schema).Check([]byte(c.record), steps)
-		countsTime := c.name == "backtracking"
-		if !errors.Is(err, c.want) || used > 3*steps && !countsTime {
+		if !errors.Is(err, c.want) || used > 3*steps {
 			t.Errorf("%s: %v after %d of %d steps, want %v", c.name, err, used, steps, c.want)
 		}
 	}

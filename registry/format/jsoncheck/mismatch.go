@@ -89,7 +89,7 @@ func (r *run) describe(f *failure) string {
 	case *divisor:
 		return "it must be a multiple of " + rule.text
 	case *pattern:
-		return "it does not match " + strconv.Quote(shorten(rule.text))
+		return "it does not match " + strconv.Quote(shorten(rule.String()))
 	}
 	switch f.reason {
 	case wrongType:

@@ -109,28 +109,6 @@ func checkWithMemo(c *checker, record string) bool {
 	return fits && r.check(c.root, 0, noMarks) && r.err == nil
 }
 
-func TestPatternsMatchAsInPackageRegexp(t *testing.T) {
-	t.Parallel()
-	random := testutil.Rand(t)
-	templates := strings.Fields(`__ ___ _|_ (_)* (_)+? (?:_)? (_){2,3} (?i:_) (?m:_) (?s:_)`)
-	leaves := strings.Fields(`a b é . ^ $ \b \B \d [^a] \p{Lu} \n () [^\d\D]`)
-	for i := 0; i < 1000 && !t.Failed(); i++ {
-		text := expand(random, random.IntN(5), templates, leaves)
-		want := regexp.MustCompile(text)
-		p := &pattern{text: text}
-		if !new(patterns).compileLinear(p) {
-			t.Fatalf("%s is not compiled", text)
-		}
-		r := run{steps: 1 << 30}
-		for range 20 {
-			input := expand(random, random.IntN(4), []string{"__", "___"}, []string{"", "a", "b", "É", "é", "1", " ", "\n"})
-			if got := r.matches(p, input); got != want.MatchString(input) {
-				t.Errorf("%s with %q: %t", text, input, got)
-			}
-		}
-	}
-}
-
 // FuzzCheck compares what is one value with jsontext, and what fits with the library.
 func FuzzCheck(f *testing.F) {
 	random := rand.New(rand.NewPCG(1, 2))

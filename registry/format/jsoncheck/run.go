@@ -9,6 +9,7 @@ import (
 	"kaas/internal/jsontree"
 	"kaas/internal/limits"
 	"kaas/registry/format"
+	"kaas/registry/format/ecmaregex"
 )
 
 const (
@@ -49,7 +50,7 @@ type run struct {
 
 	marks   []uint64
 	slots   []slot
-	matcher matcher
+	matcher ecmaregex.Matcher
 }
 
 type visit struct {
@@ -79,6 +80,7 @@ func (r *run) finish(recordBytes int) {
 		return
 	}
 	r.tape.Release()
+	r.matcher.Release()
 	r.err = nil
 	r.failure = failure{}
 	r.sawCycle = false
@@ -230,7 +232,7 @@ func (r *run) checkString(rules *stringRules, at int) bool {
 	// The number of bytes decides most lengths, since a character has one to four of them.
 	if len(text) > rules.length.most || len(text)/utf8.UTFMax < rules.length.least {
 		if !r.spend(len(text)/bytesPerStep) ||
-			!r.checkCount(rules.length, utf8.RuneCountInString(text), at, "minLength", "maxLength") {
+			!r.checkCount(rules.length, jsontree.RuneCount(text), at, "minLength", "maxLength") {
 			return false
 		}
 	}

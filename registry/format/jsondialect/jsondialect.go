@@ -13,7 +13,6 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"kaas/internal/limits"
-	"kaas/internal/text"
 	"kaas/registry/format"
 )
 
@@ -108,10 +107,6 @@ func (c *Compiled) compile(defaultDraft *jsonschema.Draft) error {
 		return c.refused
 	}
 	return err
-}
-
-func unmarshal(content string) (any, error) {
-	return jsonschema.UnmarshalJSON(strings.NewReader(text.TrimMark(content)))
 }
 
 func (c *Compiled) parse(location, text string) (any, error) {

@@ -3,9 +3,9 @@ package jsonschema
 import (
 	"slices"
 
-	"kaas/internal/boundedregex"
 	"kaas/internal/limits"
 	"kaas/registry/format"
+	"kaas/registry/format/ecmaregex"
 	"kaas/registry/format/jsondialect"
 )
 
@@ -43,7 +43,8 @@ type checker struct {
 
 	// equal remembers the results of same.
 	equal    map[pair]bool
-	patterns map[string]*boundedregex.Pattern
+	patterns map[string]*ecmaregex.Pattern
+	matcher  ecmaregex.Matcher
 }
 
 type openPair struct {
@@ -58,7 +59,7 @@ func canRead(reader, writer *graph, o format.CheckOptions) (*outcome, error) {
 		open:     map[pair]*openPair{},
 		assumed:  map[pair]*outcome{},
 		equal:    map[pair]bool{},
-		patterns: map[string]*boundedregex.Pattern{},
+		patterns: map[string]*ecmaregex.Pattern{},
 	}
 	for {
 		c.misjudged = false

@@ -116,7 +116,7 @@ func TestExpensiveComparisonsEnd(t *testing.T) {
 		{"many similar branches", `'oneOf':[` + repeat(1000, `{OBJ,'properties':{'p@':X}}`) + `]`, false},
 		{"more similar branches", `'oneOf':[` + repeat(2500, `{OBJ,'properties':{'p@':X}}`) + `]`, true},
 		{"patterns times names", `'items':X,'patternProperties':{` + repeat(1500, `'x@':X`) + `},'properties':{` + repeat(1500, `'p@':{}`) + `}`, true},
-		{"expensive patterns", `'properties':{'a':X},'patternProperties':{` + repeat(1000, `'(?i)[\\x{100}-\\x{ffff}]@':{}`) + `}`, true},
+		{"expensive patterns", `'properties':{'a':X},'patternProperties':{` + repeat(1000, `'a{1,50000}@':{}`) + `}`, true},
 	} {
 		reader := mustParse(t, expand(withLeaf(c.keywords, "NUM")))
 		writer := mustParse(t, expand(withLeaf(c.keywords, "INT")))

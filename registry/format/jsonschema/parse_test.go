@@ -69,6 +69,7 @@ var accepted = []string{
 	`'properties':{'a':{'$id':'same.json'},'b':{'$id':'same.json'}}`,
 	`'type':'string','type':['null','null'],'enum':[1,1],'required':['a','a'],'allOf':[]`,
 	`'$ref':'http://json-schema.org/draft-07/schema#'`,
+	`'pattern':'^[^]*\\]$','const':{'\ud800':1,'\ud801':1}`,
 	`'pattern':'^(?<year>\\p{Digit}++)(?!0)\\h\\Q(\\E[a-z&&[^b]][](]\\k<year>$','patternProperties':{'(?i)[^]':{},'':{}}`,
 }
 

@@ -6,16 +6,15 @@ import (
 
 	library "github.com/santhosh-tekuri/jsonschema/v6"
 
-	"kaas/internal/boundedregex"
+	"kaas/registry/format"
+	"kaas/registry/format/ecmaregex"
 )
 
-// Steps for compiling a pattern. Unicode classes and case folding make a short pattern expensive.
+// The steps of a comparison are longer than those of a match.
 const (
-	compileSteps      = 100
-	unicodeClassSteps = 500
-	flagsSteps        = 30_000
-	// matchWorkPerStep is the number of instructions, times characters, that count as one step.
-	matchWorkPerStep = 16
+	compileSteps        = 100
+	compileStepsPerByte = 10
+	matchStepsPerStep   = 8
 )
 
 // patternText stands in for a compiled pattern. Schemas have patterns in the syntax of JavaScript,
@@ -29,6 +28,15 @@ func (patternText) MatchString(string) bool { panic("jsonschema: a pattern was n
 
 // checkPattern refuses only what is wrong in every syntax.
 func checkPattern(pattern string) (library.Regexp, error) {
+	if err := checkStructure(pattern); err != nil {
+		if _, invalid := ecmaregex.Compile(pattern); invalid != nil {
+			return nil, err
+		}
+	}
+	return patternText(pattern), nil
+}
+
+func checkStructure(pattern string) error {
 	groups := 0
 	inClass := false
 	canRepeat := false
@@ -41,7 +49,7 @@ func checkPattern(pattern string) (library.Regexp, error) {
 		case char == '\\':
 			i++
 			if i == len(pattern) {
-				return nil, errors.New("it ends with a backslash")
+				return errors.New("it ends with a backslash")
 			}
 		case inClass:
 			inClass = char != ']'
@@ -53,17 +61,17 @@ func checkPattern(pattern string) (library.Regexp, error) {
 		case char == ')':
 			groups--
 			if groups < 0 {
-				return nil, errors.New("a ) has no (")
+				return errors.New("a ) has no (")
 			}
 		case !canRepeat && (char == '*' || char == '+'):
-			return nil, errors.New("a * or + has nothing to repeat")
+			return errors.New("a * or + has nothing to repeat")
 		}
 		canRepeat = char != '(' && char != '|'
 	}
 	if inClass || groups > 0 {
-		return nil, errors.New("a ( or [ is not closed")
+		return errors.New("a ( or [ is not closed")
 	}
-	return patternText(pattern), nil
+	return nil
 }
 
 // leadingBracketBytes skips a ] at the start of a class. Java takes it as a character if another
@@ -80,7 +88,7 @@ func leadingBracketBytes(class string) int {
 }
 
 // matches reports whether a pattern of patternProperties applies to a name. It is not decided for
-// a pattern that Go's engine, which takes linear time, cannot run.
+// a pattern of another syntax, or for a match that the check of a record would give up.
 func (c *checker) matches(pattern, name string) (found, decided bool) {
 	if !c.spend(1 + len(pattern)/bytesPerStep) {
 		return false, false
@@ -90,25 +98,23 @@ func (c *checker) matches(pattern, name string) (found, decided bool) {
 		compiled = c.compilePattern(pattern)
 		c.patterns[pattern] = compiled
 	}
-	if compiled == nil || !c.spend(compiled.Size*len(name)/matchWorkPerStep) {
+	if compiled == nil {
 		return false, false
 	}
-	return compiled.MatchString(name), true
+	found, used, err := c.matcher.Match(compiled, name, format.CheckSteps(len(name)))
+	decided = c.spend(used/matchStepsPerStep) && err == nil
+	return found && decided, decided
 }
 
 // compilePattern returns nil for another syntax, or a pattern that exceeds a limit.
-func (c *checker) compilePattern(pattern string) *boundedregex.Pattern {
-	steps := compileSteps + 10*len(pattern) + unicodeClassSteps*strings.Count(strings.ToLower(pattern), `\p`)
-	if strings.Count(pattern, "(?") > strings.Count(pattern, "(?:") {
-		steps += flagsSteps
-	}
-	if !c.spend(steps) {
+func (c *checker) compilePattern(pattern string) *ecmaregex.Pattern {
+	if !c.spend(compileSteps + compileStepsPerByte*len(pattern)) {
 		return nil
 	}
-	compiled, err := boundedregex.CompileSearch(pattern)
+	compiled, err := ecmaregex.Compile(pattern)
 	if err != nil {
 		return nil
 	}
-	c.spend(10 * compiled.Size)
+	c.spend(4 * ecmaregex.AddAutomata(compiled))
 	return compiled
 }

@@ -64,14 +64,4 @@ func explainSyntax(text []byte) error {
 }
 
 // canonicalValue takes a value that the library has decoded.
-func canonicalValue(value any) string {
-	text, err := json.Marshal(value)
-	if err != nil {
-		panic(err) // it was decoded from JSON
-	}
-	tree, err := jsontree.Parse(text)
-	if err != nil {
-		panic(err) // Marshal writes no repeated name and no broken character
-	}
-	return tree.Canonical()
-}
+func canonicalValue(value any) string { return jsondialect.Tree(value).Canonical() }
