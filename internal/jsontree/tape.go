@@ -47,7 +47,7 @@ func (t *Tape) Read(text []byte, maxDepth, maxTokens int) error {
 		return errEncoding
 	}
 	r := tapeReader{splitter: splitter{text: view(text)}, tape: t, maxTokens: maxTokens}
-	err := r.add(maxDepth)
+	err := r.read(maxDepth)
 	if r.peek(); err == nil && r.at < len(text) {
 		return fmt.Errorf("other bytes follow its JSON at offset %d", r.at)
 	}
@@ -103,18 +103,58 @@ type tapeReader struct {
 	maxTokens int
 }
 
-// add reads a value that may have the given number of levels.
-func (r *tapeReader) add(levels int) (err error) {
-	if len(r.tape.tokens) >= r.maxTokens {
-		return ErrTooLarge
+// read does not recurse, because growing a goroutine's stack takes longer than reading a deep text.
+// Until an array or an object is closed, its token has the position of the one around it.
+func (r *tapeReader) read(maxDepth int) error {
+	t, open, depth := r.tape, uint32(0), 0
+	for {
+		if len(t.tokens) >= r.maxTokens {
+			return ErrTooLarge
+		}
+		if kind := containerKinds[r.peek()]; kind == Null {
+			if err := r.addScalar(); err != nil {
+				return err
+			}
+		} else {
+			if depth == maxDepth {
+				return ErrTooDeep
+			}
+			t.tokens = append(t.tokens, token{kind: kind, position: open})
+			open = uint32(len(t.tokens) - 1)
+			depth++
+			r.at++
+		}
+		for ; depth > 0 && r.peek() == closings[t.tokens[open].kind]; depth-- {
+			closed := &t.tokens[open]
+			open = closed.position
+			closed.position = uint32(len(t.tokens))
+			r.at++
+		}
+		if depth == 0 {
+			return nil
+		}
+		container := &t.tokens[open]
+		if container.length > 0 && !r.skip(',') {
+			return errSyntax
+		}
+		container.length++
+		if container.kind == Object {
+			if err := r.addName(); err != nil {
+				return err
+			}
+		}
 	}
+}
+
+var (
+	containerKinds = [256]Kind{'[': Array, '{': Object}
+	closings       = [...]byte{Array: ']', Object: '}'}
+)
+
+func (r *tapeReader) addScalar() (err error) {
 	first := r.peek()
 	start, kind := r.at, Bool
 	switch first {
-	case '[':
-		return r.addContainer(Array, ']', levels)
-	case '{':
-		return r.addContainer(Object, '}', levels)
 	case '"':
 		return r.addString()
 	case 'n':
@@ -130,33 +170,6 @@ func (r *tapeReader) add(levels int) (err error) {
 	}
 	r.tape.tokens = append(r.tape.tokens, token{kind, false, uint32(start), uint32(r.at - start)})
 	return err
-}
-
-func (r *tapeReader) addContainer(kind Kind, closing byte, levels int) error {
-	if levels == 0 {
-		return ErrTooDeep
-	}
-	t := r.tape
-	own := len(t.tokens)
-	t.tokens = append(t.tokens, token{})
-	r.at++
-	count := uint32(0)
-	for ; r.peek() != closing; count++ {
-		if count > 0 && !r.skip(',') {
-			return errSyntax
-		}
-		if kind == Object {
-			if err := r.addName(); err != nil {
-				return err
-			}
-		}
-		if err := r.add(levels - 1); err != nil {
-			return err
-		}
-	}
-	r.at++
-	t.tokens[own] = token{kind, false, uint32(len(t.tokens)), count}
-	return nil
 }
 
 func (r *tapeReader) addName() error {

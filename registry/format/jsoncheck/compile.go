@@ -57,6 +57,8 @@ func build(root *library.Schema) (*checker, error) {
 	b.checker.root = b.nodeOf(root)
 	for i := 0; i < len(b.queue) && b.err == nil; i++ {
 		b.fill(b.queue[i])
+		n := b.nodes[b.queue[i]]
+		n.stages = n.findStages()
 	}
 	ecmaregex.AddAutomata(slices.Collect(maps.Keys(b.patterns))...)
 	for p := range b.patterns {

@@ -5,122 +5,144 @@ func (r *run) checkChild(n *node, keyword string, parent, at int) bool {
 	if n.types == 0 {
 		return r.fail(failure{reason: forbidden, keyword: keyword, at: at, numbers: [2]int{parent}})
 	}
-	return r.check(n, at, noMarks)
+	return r.apply(n, at, noMarks)
 }
 
-func (r *run) checkArray(rules *arrayRules, at int, seen marks) bool {
-	count := r.tape.Count(at)
-	if !r.checkCount(rules.count, count, at, "minItems", "maxItems") {
+// nextChild takes the token of the current item, or of the current member's value.
+func (r *run) nextChild(f *frame, value int) {
+	f.index++
+	f.child = r.tape.Next(value)
+}
+
+func (r *run) checkItems(f *frame, rules *arrayRules) bool {
+	count := r.tape.Count(f.at)
+	if !r.checkCount(rules.count, count, f.at, "minItems", "maxItems") {
 		return false
 	}
-	for i, item := 0, at+1; i < count; i, item = i+1, r.tape.Next(item) {
+	for ; f.index < count; r.nextChild(f, f.child) {
 		schema, keyword := rules.rest, rules.restKeyword
-		if i < len(rules.prefix) {
-			schema, keyword = rules.prefix[i], "items"
+		if f.index < len(rules.prefix) {
+			schema, keyword = rules.prefix[f.index], "items"
 		}
 		if schema == nil {
 			break
 		}
-		if !r.checkChild(schema, keyword, at, item) {
+		if !r.checkChild(schema, keyword, f.at, f.child) {
 			return false
 		}
-		r.mark(seen, i)
+		r.mark(f.seen, f.index)
 	}
 	if rules.unique {
-		if first, second := r.findRepeat(at); second != 0 {
-			return r.fail(failure{reason: repeatedItem, keyword: "uniqueItems", at: at, numbers: [2]int{first, second}})
+		if first, second := r.findRepeat(f.at); second != 0 {
+			return r.fail(failure{reason: repeatedItem, keyword: "uniqueItems", at: f.at, numbers: [2]int{first, second}})
 		}
 	}
-	return rules.contains == nil || r.checkContains(rules, at, seen)
+	return true
 }
 
-func (r *run) checkContains(rules *arrayRules, at int, seen marks) bool {
-	found := 0
-	for i, item := 0, at+1; i < r.tape.Count(at) && r.err == nil; i, item = i+1, r.tape.Next(item) {
-		if !r.check(rules.contains, item, noMarks) {
+func (r *run) checkContains(f *frame, rules *arrayRules) bool {
+	for ; f.index < r.tape.Count(f.at); r.nextChild(f, f.child) {
+		fits := r.apply(rules.contains, f.child, noMarks)
+		if r.interrupted() {
+			return false
+		}
+		if !fits {
 			continue
 		}
-		found++
+		f.found++
 		if rules.containsEvaluates {
-			r.mark(seen, i)
+			r.mark(f.seen, f.index)
 		}
 	}
 	minKeyword := "minContains"
 	if rules.matches.least == 1 {
 		minKeyword = "contains"
 	}
-	return r.checkCount(rules.matches, found, at, minKeyword, "maxContains")
+	return r.checkCount(rules.matches, f.found, f.at, minKeyword, "maxContains")
 }
 
-func (r *run) checkObject(rules *objectRules, at int, seen marks) bool {
-	count := r.tape.Count(at)
-	if !r.checkCount(rules.count, count, at, "minProperties", "maxProperties") {
+func (r *run) checkMembers(f *frame, rules *objectRules) bool {
+	count := r.tape.Count(f.at)
+	if !r.checkCount(rules.count, count, f.at, "minProperties", "maxProperties") {
 		return false
 	}
-	required := 0 // counting is enough, because no name is repeated
-	for i, name := 0, at+1; i < count; i, name = i+1, r.tape.Next(name+1) {
-		text := r.tape.Text(name)
-		if !r.spend(1 + len(text)/bytesPerStep) {
+	for ; f.index < count; r.nextChild(f, f.child+1) {
+		if !r.resumes {
+			name := r.tape.Text(f.child)
+			if !r.spend(1 + len(name)/bytesPerStep) {
+				return false
+			}
+			f.property = rules.find(name)
+			f.part = 0
+			f.evaluated = false
+		}
+		if !r.checkMember(f, rules) {
 			return false
 		}
-		p := rules.find(text)
-		evaluated, fits := r.checkMember(rules, p, at, name)
-		if !fits {
-			return false
+		if f.evaluated {
+			r.mark(f.seen, f.index)
 		}
-		if evaluated {
-			r.mark(seen, i)
-		}
-		if p == nil {
-			continue
-		}
-		if p.required {
-			required++
-		}
-		if len(p.needs)+len(p.dependents) > 0 && !r.checkDependencies(p, at, name, seen) {
-			return false
+		if f.property != nil && f.property.required {
+			f.found++ // counting is enough, because no name is repeated
 		}
 	}
-	if required < len(rules.required) {
-		return r.fail(failure{reason: missing, keyword: "required", at: at, rule: rules})
+	if f.found < len(rules.required) {
+		return r.fail(failure{reason: missing, keyword: "required", at: f.at, rule: rules})
 	}
 	return true
 }
 
-// checkMember takes the token of a name, and that name's entry in the rules or nil.
-func (r *run) checkMember(rules *objectRules, p *property, object, name int) (evaluated, fits bool) {
-	if rules.names != nil && !r.checkChild(rules.names, "propertyNames", object, name) {
-		return false, false
-	}
-	if p != nil && p.schema != nil {
-		evaluated = true
-		if !r.checkChild(p.schema, "properties", object, name+1) {
-			return true, false
+// checkMember has these parts: the name, the property, each pattern, additionalProperties, and each
+// dependent schema.
+func (r *run) checkMember(f *frame, rules *objectRules) bool {
+	const namePart, propertyPart, firstPattern = 0, 1, 2
+	additionalPart := firstPattern + len(rules.patterns)
+	p, name := f.property, f.child
+	if f.part == namePart {
+		if rules.names != nil && !r.checkChild(rules.names, "propertyNames", f.at, name) {
+			return false
 		}
+		f.part++
 	}
-	for _, byPattern := range rules.patterns {
-		if !r.matches(byPattern.pattern, r.tape.Text(name)) {
+	if f.part == propertyPart {
+		f.evaluated = p != nil && p.schema != nil
+		if f.evaluated && !r.checkChild(p.schema, "properties", f.at, name+1) {
+			return false
+		}
+		f.part++
+	}
+	for ; f.part < additionalPart; f.part++ {
+		byPattern := rules.patterns[f.part-firstPattern]
+		if !r.resumes && !r.matches(byPattern.pattern, r.tape.Text(name)) {
 			continue
 		}
-		evaluated = true
-		if !r.checkChild(byPattern.schema, "patternProperties", object, name+1) {
-			return true, false
+		f.evaluated = true
+		if !r.checkChild(byPattern.schema, "patternProperties", f.at, name+1) {
+			return false
 		}
 	}
-	if evaluated || rules.additional == nil {
-		return evaluated, true
+	if f.part == additionalPart {
+		if !f.evaluated && rules.additional != nil {
+			if !r.checkChild(rules.additional, "additionalProperties", f.at, name+1) {
+				return false
+			}
+			f.evaluated = true
+		}
+		f.part++
 	}
-	return true, r.checkChild(rules.additional, "additionalProperties", object, name+1)
+	return p == nil || len(p.needs)+len(p.dependents) == 0 || r.checkDependencies(f, additionalPart+1)
 }
 
-func (r *run) checkDependencies(p *property, object, name int, seen marks) bool {
-	for i, needed := range p.needs {
-		if r.findMember(&r.tape, object, needed) == 0 {
-			return r.fail(failure{reason: missingDependency, at: object, rule: p, numbers: [2]int{i, name}})
+// checkDependencies takes the part of the first dependent schema.
+func (r *run) checkDependencies(f *frame, firstPart int) bool {
+	p := f.property
+	for i := 0; i < len(p.needs) && !r.resumes; i++ {
+		if r.findMember(&r.tape, f.at, p.needs[i]) == 0 {
+			return r.fail(failure{reason: missingDependency, at: f.at, rule: p, numbers: [2]int{i, f.child}})
 		}
 	}
-	for _, dependent := range p.dependents {
-		if !r.check(dependent, object, seen) {
+	for ; f.part < firstPart+len(p.dependents); f.part++ {
+		if !r.apply(p.dependents[f.part-firstPart], f.at, f.seen) {
 			return false
 		}
 	}

@@ -2,7 +2,7 @@
 //
 // The library's validator builds Go values and has no budget, so only its compiler is used. compile.go
 // turns the result into nodes that are the same for all drafts. A check indexes the record in a
-// jsontree.Tape, and walks nodes and tokens together (run.go). It notes a failure without allocating,
+// jsontree.Tape, and walks nodes and tokens together (walk.go). It notes a failure without allocating,
 // because the branches of a oneOf fail for valid records too, and words only the last one (mismatch.go).
 //
 // A record that repeats a name in an object is refused, since consumers disagree on which value counts.
@@ -89,7 +89,7 @@ func (c *checker) Name() string { return c.title }
 
 func (c *checker) Check(value []byte, steps int) (used int, err error) {
 	r := startRun(c.targets, steps)
-	fits := r.read(value) && r.check(c.root, 0, noMarks)
+	fits := r.read(value) && r.check(c.root)
 	err = r.err
 	if err == nil && !fits {
 		err = r.mismatch(c.quotesValues)

@@ -3,8 +3,10 @@ package jsoncheck
 import (
 	"errors"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
+	"unsafe"
 
 	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
@@ -86,6 +88,34 @@ func TestDemandingRecordsOfUsersPass(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
+}
+
+// Growing a stack takes far longer than the steps of a check, and each request may have a new goroutine.
+func TestDeepRecordNeedsNoLargeStack(t *testing.T) {
+	c := mustCompile(t, `{`+draft2020+`"anyOf":[{"type":"null"},{"items":{"$ref":"#"},"unevaluatedItems":false}]}`)
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would shrink the stack
+	done := make(chan uintptr)
+	go func() {
+		growStack()
+		// A stack that grows is moved, with its variables.
+		var local byte
+		before := uintptr(unsafe.Pointer(&local))
+		if err := check(c, nested("[", "", "]", limits.RecordCheckDepth)); err != nil {
+			t.Error(err)
+		}
+		done <- uintptr(unsafe.Pointer(&local)) - before
+	}()
+	if <-done != 0 {
+		t.Error("the stack has grown")
+	}
+}
+
+// growStack leaves a stack of 32 KiB.
+//
+//go:noinline
+func growStack() byte {
+	var filler [16 << 10]byte
+	return filler[runtime.NumCPU()]
 }
 
 func TestBytesIsNearTheHeap(t *testing.T) {

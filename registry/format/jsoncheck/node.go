@@ -32,7 +32,8 @@ func (t typeSet) String() string {
 // node is a subschema. A group of rules is nil if the subschema has none of its keywords.
 type node struct {
 	// types is empty for the schema false.
-	types typeSet
+	types  typeSet
+	stages stages
 	// target numbers the nodes that a reference leads to, from 1. Every cycle has such a node.
 	target int
 	// resource is nil unless the node's resource has dynamic anchors.

@@ -106,7 +106,7 @@ func checkWithMemo(c *checker, record string) bool {
 	defer r.finish(len(record))
 	fits := r.read([]byte(record))
 	r.memoBelow = r.steps + 1
-	return fits && r.check(c.root, 0, noMarks) && r.err == nil
+	return fits && r.check(c.root) && r.err == nil
 }
 
 // FuzzCheck compares what is one value with jsontext, and what fits with the library.

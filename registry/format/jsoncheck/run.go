@@ -15,7 +15,7 @@ import (
 const (
 	// bytesPerStep is the text that is scanned, hashed or compared in one step.
 	bytesPerStep = 16
-	// maxNesting bounds the stack. A level of a record takes a few subschemas, such as an object's
+	// maxNesting bounds the frames. A level of a record takes a few subschemas, such as an object's
 	// property, a branch of its oneOf and the target of a $ref.
 	maxNesting = 10 * limits.RecordCheckDepth
 	// pooledBytes is the largest record whose working memory is kept for the next one.
@@ -36,7 +36,10 @@ type run struct {
 	steps   int
 	err     error
 	failure failure
-	nesting int
+
+	// walk.go explains these.
+	frames                      []frame
+	waits, resumes, resumedFits bool
 
 	// active has, for each target, 1 + the token that it is being applied to, or 0.
 	active   []int
@@ -138,63 +141,8 @@ func (r *run) read(record []byte) bool {
 	return true
 }
 
-// check applies a node to a value. It adds the items or members that the node evaluates to seen.
-func (r *run) check(n *node, at int, seen marks) (fits bool) {
-	if !r.spend(1) {
-		return false
-	}
-	if r.nesting == maxNesting {
-		return r.stop(format.ErrTooDeep)
-	}
-	r.nesting++
-	outer := len(r.scope)
-	if n.resource != nil && (outer == 0 || r.scope[outer-1] != n.resource) {
-		r.scope = append(r.scope, n.resource)
-	}
-	if n.target == 0 {
-		fits = r.checkKeywords(n, at, seen)
-	} else {
-		fits = r.checkTarget(n, at, seen)
-	}
-	r.scope = r.scope[:outer]
-	r.nesting--
-	return fits
-}
-
-// checkTarget fails where a node refers to itself for the same value, as the library does.
-func (r *run) checkTarget(n *node, at int, seen marks) bool {
-	outer := r.active[n.target]
-	if outer == at+1 {
-		r.sawCycle = true
-		return r.fail(failure{reason: cycle, keyword: "$ref", at: at})
-	}
-	// A verdict can be used again only if it depends on nothing but its key.
-	remembers := r.steps < r.memoBelow && seen == noMarks && len(r.scope) <= 1
-	key := visit{target: n.target, at: at}
-	if remembers {
-		if len(r.scope) == 1 {
-			key.scope = r.scope[0]
-		}
-		r.spend(memoSteps)
-		if known, ok := r.memo[key]; ok {
-			r.failure = known.failure
-			return known.fits
-		}
-	}
-	r.active[n.target] = at + 1
-	fits := r.checkKeywords(n, at, seen)
-	r.active[n.target] = outer
-	if remembers && !r.sawCycle {
-		if r.memo == nil || len(r.memo) == memoEntries {
-			r.memo = map[visit]verdict{}
-		}
-		r.spend(memoSteps)
-		r.memo[key] = verdict{fits, r.failure}
-	}
-	return fits
-}
-
-func (r *run) checkKeywords(n *node, at int, seen marks) bool {
+// checkValue checks the keywords that have no subschema, except for those of arrays and objects.
+func (r *run) checkValue(n *node, at int) bool {
 	kind := r.tape.Kind(at)
 	if !n.types.has(kind) && !(kind == jsontree.Number && n.types&integers != 0 && r.isInteger(at)) {
 		return r.fail(failure{reason: wrongType, keyword: "type", at: at, types: n.types})
@@ -205,26 +153,13 @@ func (r *run) checkKeywords(n *node, at int, seen marks) bool {
 	if n.enum != nil && !r.isAmong(n.enum, at) {
 		return r.fail(failure{reason: notListed, keyword: "enum", at: at, rule: n.enum})
 	}
-	if kind == jsontree.Object && n.unevaluatedProperties != nil ||
-		kind == jsontree.Array && n.unevaluatedItems != nil {
-		return r.checkWithUnevaluated(n, at, seen)
-	}
-	return r.checkRules(n, at, seen)
-}
-
-func (r *run) checkRules(n *node, at int, seen marks) bool {
-	fits := true
-	switch kind := r.tape.Kind(at); {
+	switch {
 	case kind == jsontree.Number && n.number != nil:
-		fits = r.checkNumber(n.number, at)
+		return r.checkNumber(n.number, at)
 	case kind == jsontree.String && n.text != nil:
-		fits = r.checkString(n.text, at)
-	case kind == jsontree.Array && n.array != nil:
-		fits = r.checkArray(n.array, at, seen)
-	case kind == jsontree.Object && n.object != nil:
-		fits = r.checkObject(n.object, at, seen)
+		return r.checkString(n.text, at)
 	}
-	return fits && (n.logic == nil || r.checkLogic(n.logic, at, seen))
+	return true
 }
 
 func (r *run) checkString(rules *stringRules, at int) bool {
@@ -252,32 +187,42 @@ func (r *run) checkCount(allowed span, count, at int, minKeyword, maxKeyword str
 	return true
 }
 
-func (r *run) checkLogic(rules *logicRules, at int, seen marks) bool {
-	for _, part := range rules.allOf {
-		if !r.check(part, at, seen) {
+func (r *run) checkAllOf(f *frame, rules *logicRules) bool {
+	for ; f.index < len(rules.allOf); f.index++ {
+		if !r.apply(rules.allOf[f.index], f.at, f.seen) {
 			return false
 		}
 	}
-	for _, ref := range rules.dynamicRefs {
-		if !r.check(r.resolve(ref), at, seen) {
+	for ; f.part < len(rules.dynamicRefs); f.part++ {
+		if !r.apply(r.resolve(rules.dynamicRefs[f.part]), f.at, f.seen) {
 			return false
 		}
 	}
-	if rules.anyOf != nil && !r.checkUnion(rules.anyOf, at, seen) ||
-		rules.oneOf != nil && !r.checkUnion(rules.oneOf, at, seen) {
-		return false
+	return true
+}
+
+func (r *run) checkNot(f *frame, not *node) bool {
+	if r.apply(not, f.at, noMarks) {
+		return r.fail(failure{reason: excluded, keyword: "not", at: f.at})
 	}
-	if rules.not != nil && r.check(rules.not, at, noMarks) {
-		return r.fail(failure{reason: excluded, keyword: "not", at: at})
-	}
-	if rules.condition == nil {
-		return true
+	return !r.interrupted()
+}
+
+func (r *run) checkCondition(f *frame, rules *logicRules) bool {
+	if f.part == 0 {
+		if r.try(rules.condition, f.at, f.seen) {
+			f.found++
+		}
+		if r.interrupted() {
+			return false
+		}
+		f.part++
 	}
 	consequence := rules.otherwise
-	if r.try(rules.condition, at, seen) {
+	if f.found > 0 {
 		consequence = rules.then
 	}
-	return consequence == nil || r.check(consequence, at, seen)
+	return consequence == nil || r.apply(consequence, f.at, f.seen)
 }
 
 func (r *run) resolve(ref dynamicRef) *node {

@@ -1,9 +1,6 @@
 package jsoncheck
 
-import (
-	"kaas/internal/jsontree"
-	"kaas/registry/format"
-)
+import "kaas/registry/format"
 
 // marks is the position in run.marks of a set with a bit for each item or member of one value. The sets
 // form a stack. One exists only below unevaluatedProperties or unevaluatedItems, which apply to what
@@ -27,63 +24,43 @@ func (r *run) isMarked(seen marks, index int) bool {
 	return r.marks[int(seen)+index/64]&(1<<(index%64)) != 0
 }
 
-// pushMarks returns noMarks if the check must stop.
-func (r *run) pushMarks(at int) marks {
-	top, words := len(r.marks), (r.tape.Count(at)+63)/64
+// pushMarks gives a frame a set of its own. It returns false if the check must stop.
+func (r *run) pushMarks(f *frame) bool {
+	top, words := len(r.marks), (r.tape.Count(f.at)+63)/64
 	if top+words > maxMarkWords {
 		r.stop(format.ErrOutOfSteps)
 	}
 	if !r.spend(words) {
-		return noMarks
+		return false
 	}
 	for range words {
 		r.marks = append(r.marks, 0)
 	}
-	return marks(top)
+	f.seen = marks(top)
+	return true
 }
 
-// popMarks removes the top set, and adds it to another one unless that is noMarks.
-func (r *run) popMarks(top, into marks) {
-	if into != noMarks {
-		for i, word := range r.marks[top:] {
-			r.marks[int(into)+i] |= word
+// popMarks removes the set of the top frame, and adds it to the parent's if the node fits.
+func (r *run) popMarks(f *frame, fits bool) {
+	if fits && f.parentSeen != noMarks {
+		for i, word := range r.marks[f.seen:] {
+			r.marks[int(f.parentSeen)+i] |= word
 		}
 	}
-	r.marks = r.marks[:top]
+	r.marks = r.marks[:f.seen]
 }
 
-// try is check for a subschema whose failure need not fail its parent.
-func (r *run) try(n *node, at int, seen marks) bool {
-	if seen == noMarks {
-		return r.check(n, at, noMarks)
-	}
-	own := r.pushMarks(at)
-	if own == noMarks {
+// checkUnevaluated takes the number of tokens before the value of each child.
+func (r *run) checkUnevaluated(f *frame, rest *node, keyword string, nameTokens int) bool {
+	count := r.tape.Count(f.at)
+	if !r.resumes && !r.spend(count/2) {
 		return false
 	}
-	fits := r.check(n, at, own)
-	if !fits {
-		seen = noMarks
+	for ; f.index < count; r.nextChild(f, f.child+nameTokens) {
+		if !r.isMarked(f.seen, f.index) && !r.checkChild(rest, keyword, f.at, f.child+nameTokens) {
+			return false
+		}
+		r.mark(f.seen, f.index)
 	}
-	r.popMarks(own, seen)
-	return fits
-}
-
-func (r *run) checkWithUnevaluated(n *node, at int, seen marks) bool {
-	own := r.pushMarks(at)
-	if own == noMarks {
-		return false
-	}
-	rest, keyword, nameTokens := n.unevaluatedItems, "unevaluatedItems", 0
-	if r.tape.Kind(at) == jsontree.Object {
-		rest, keyword, nameTokens = n.unevaluatedProperties, "unevaluatedProperties", 1
-	}
-	count := r.tape.Count(at)
-	fits := r.checkRules(n, at, own) && r.spend(count/2)
-	for i, child := 0, at+1; fits && i < count; i, child = i+1, r.tape.Next(child+nameTokens) {
-		fits = r.isMarked(own, i) || r.checkChild(rest, keyword, at, child+nameTokens)
-		r.mark(own, i)
-	}
-	r.popMarks(own, seen)
-	return fits
+	return true
 }

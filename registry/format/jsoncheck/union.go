@@ -192,43 +192,52 @@ func (r *run) tagOf(u *union, at int) int {
 	return at
 }
 
-func (r *run) checkUnion(u *union, at int, seen marks) bool {
-	lists := [2][]*node{u.branches}
-	var best failure
-	bestRank := -1
-	if tag := r.tagOf(u, at); tag >= 0 {
-		lists = [2][]*node{u.byTag[r.hash(&r.tape, tag)], u.untagged}
-		if len(lists[0]) == 0 {
-			best = failure{reason: unknownTag, keyword: u.keyword, at: tag}
-			bestRank = rankOwnRule
+func (r *run) checkUnion(f *frame, u *union) bool {
+	if !r.resumes {
+		r.chooseBranches(f, u)
+	}
+	for ; f.index < len(f.branches)+len(f.untagged); f.index++ {
+		branches, i := f.branches, f.index
+		if i >= len(branches) {
+			branches, i = f.untagged, i-len(branches)
+		}
+		if r.try(branches[i], f.at, f.seen) {
+			f.found++
+			if u.onlyOne && f.found > 1 {
+				return r.fail(failure{reason: ambiguous, keyword: u.keyword, at: f.at})
+			}
+			if !u.onlyOne && f.seen == noMarks {
+				return true
+			}
+			continue
+		}
+		if r.interrupted() {
+			return false
+		}
+		switch rank := r.failure.rank(f.at); {
+		case rank == rankOtherType && f.bestRank == rankOtherType:
+			f.best.types |= r.failure.types
+		case rank > f.bestRank, rank == f.bestRank && r.failure.at > f.best.at:
+			f.best = r.failure
+			f.bestRank = rank
 		}
 	}
-	fits := false
-	for _, branches := range lists {
-		for _, branch := range branches {
-			if r.try(branch, at, seen) {
-				if u.onlyOne && fits {
-					return r.fail(failure{reason: ambiguous, keyword: u.keyword, at: at})
-				}
-				if !u.onlyOne && seen == noMarks {
-					return true
-				}
-				fits = true
-				continue
-			}
-			if r.err != nil {
-				return false
-			}
-			switch rank := r.failure.rank(at); {
-			case rank == rankOtherType && bestRank == rankOtherType:
-				best.types |= r.failure.types
-			case rank > bestRank, rank == bestRank && r.failure.at > best.at:
-				best = r.failure
-				bestRank = rank
-			}
-		}
+	return f.found > 0 || r.fail(f.best)
+}
+
+func (r *run) chooseBranches(f *frame, u *union) {
+	f.branches = u.branches
+	f.bestRank = -1
+	tag := r.tagOf(u, f.at)
+	if tag < 0 {
+		return
 	}
-	return fits || r.fail(best)
+	f.branches = u.byTag[r.hash(&r.tape, tag)]
+	f.untagged = u.untagged
+	if len(f.branches) == 0 {
+		f.best = failure{reason: unknownTag, keyword: u.keyword, at: tag}
+		f.bestRank = rankOwnRule
+	}
 }
 
 // The ranks say how likely it is that a producer meant the branch with a failure. Among equals, the
