@@ -34,6 +34,14 @@ var (
 	ErrOutOfSteps = errors.New("checking it against its schema takes too many steps")
 )
 
+// TooDeep is ErrTooDeep for a format whose usual libraries read fewer levels. It says how many.
+type TooDeep string
+
+func (e TooDeep) Error() string { return string(e) }
+
+// Is reports that the error is a kind of ErrTooDeep.
+func (e TooDeep) Is(target error) bool { return target == ErrTooDeep }
+
 // CheckSteps is the most steps that the check of a key or a value may take.
 func CheckSteps(sizeBytes int) int {
 	return limits.RecordCheckSteps + limits.RecordCheckStepsPerByte*sizeBytes

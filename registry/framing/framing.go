@@ -60,9 +60,10 @@ var (
 // Framed is a key or a value without its schema's id.
 type Framed struct {
 	Schema SchemaID
-	// index is the Protobuf message index, if the header has it.
-	index   []byte
-	payload []byte
+	// index is what follows the id in a header. In Protobuf it is the message index.
+	index    []byte
+	payload  []byte
+	inHeader bool
 }
 
 // Split takes the value of the record's last header with the name Role.Header, or nil. As in Confluent's
@@ -73,7 +74,7 @@ func Split(header, data []byte) (Framed, error) {
 		if !ok {
 			return Framed{}, ErrBadHeader
 		}
-		return Framed{Schema: id, index: index, payload: data}, nil
+		return Framed{Schema: id, index: index, payload: data, inHeader: true}, nil
 	}
 	id, payload, ok := cutID(data)
 	if !ok {
@@ -105,14 +106,17 @@ func (f *Framed) Payload() []byte {
 	return slices.Concat(f.index, f.payload)
 }
 
-// Select returns the type that the record has in its schema, and the bytes of its value.
+// Select returns the type that the record has in its schema, and the bytes of its value. Confluent's
+// deserializers look for a message index only directly after the id, also in a header.
 func (f *Framed) Select(schema format.Checker) (format.RecordType, []byte, error) {
-	if len(f.index) == 0 {
-		return schema.Select(f.payload)
+	if f.inHeader {
+		recordType, rest, err := schema.Select(f.index)
+		if err == nil && len(rest) > 0 {
+			err = ErrBadHeader
+		}
+		if err != nil || len(f.index) > 0 {
+			return recordType, f.payload, err
+		}
 	}
-	recordType, rest, err := schema.Select(f.index)
-	if err == nil && len(rest) > 0 {
-		err = ErrBadHeader
-	}
-	return recordType, f.payload, err
+	return schema.Select(f.payload)
 }

@@ -105,9 +105,10 @@ func TestVerdictsInEachFormat(t *testing.T) {
 		id, guid := l.add(topic+"-value", row[0], row[1])
 		c := l.checker(topic, Rule{})
 		for _, prefix := range []string{id, guid} {
-			header := batch.Header{Key: []byte("__value_schema_id"), Value: []byte(prefix)}
+			payload := strings.TrimPrefix(row[2], "\x00") // a message index stays with the id
+			header := batch.Header{Key: []byte("__value_schema_id"), Value: []byte(strings.TrimSuffix(prefix+row[2], payload))}
 			wantVerdict(t, c, prefix+row[2], "fits")
-			wantVerdict(t, c, row[2], "fits", header)
+			wantVerdict(t, c, payload, "fits", header)
 			wantVerdict(t, c, prefix+row[3], "invalid: f0")
 		}
 		wantVerdict(t, c, `{"f0":"a"}`, "invalid: subject "+topic+"-value: it does not begin with a schema id")

@@ -14,7 +14,15 @@ import (
 const (
 	cutShort = "the data ends before the value does"
 	intBytes = 5
+
+	// Python's deserializer (fastavro) reads 200 levels. It counts one for a union, an array or a map,
+	// and two for a record that the schema refers to by name. maxDepth is for what has parts, and leaves
+	// two levels for an optional number or string in it.
+	maxDepth     = 198
+	recordLevels = 2
 )
+
+var errTooDeep error = format.TooDeep("it is nested more than 200 levels deep, where a record counts as two")
 
 // walker is one check. Its methods take the position of a value, and return the position after it or
 // scan.Failed.
@@ -33,7 +41,7 @@ func (t *recordType) Check(value []byte, steps int) (used int, err error) {
 	}
 	w := walker{program: t.program, emptyLeft: limits.RecordEmptyValues + int64(len(value))}
 	w.Steps = steps
-	end := w.run(value, 0, t.start, 1, t.startDepth)
+	end := w.run(value, 0, t.start, 1, 0)
 	if end != scan.Failed && end < len(value) {
 		w.Fail(fmt.Sprintf("the Avro value ends after %d of %d bytes", end, len(value)))
 	}
@@ -43,8 +51,8 @@ func (t *recordType) Check(value []byte, steps int) (used int, err error) {
 // run checks the parts of a record, an array or a map, a number of times. The usual encodings take no
 // call: their cases end with continue, and all others reach scalar.
 func (w *walker) run(data []byte, pos int, of op, times, depth int) int {
-	if depth > limits.RecordCheckDepth {
-		return w.Stop(format.ErrTooDeep)
+	if depth > maxDepth {
+		return w.Stop(errTooDeep)
 	}
 	ops := w.ops[of.first:][:of.size]
 	for item := range times {
@@ -97,6 +105,11 @@ func (w *walker) run(data []byte, pos int, of op, times, depth int) int {
 					pos += size
 					continue
 				}
+			case o.code == opTime:
+				if size := scan.VarintBytes(data[pos:]); head&1 == 0 && size <= int(o.size) {
+					pos += size
+					continue
+				}
 			case o.code == opNull:
 				continue
 			case o.code == opFixed:
@@ -115,12 +128,12 @@ func (w *walker) run(data []byte, pos int, of op, times, depth int) int {
 					continue
 				}
 			case o.code == opRecord:
-				if pos = w.run(data, pos, *o, 1, depth+1); pos == scan.Failed {
+				if pos = w.run(data, pos, *o, 1, depth+int(o.unionLevels)+recordLevels); pos == scan.Failed {
 					return w.failedAt(of, i, item)
 				}
 				continue
 			case o.code == opArray, o.code == opMap:
-				if pos = w.blocks(data, pos, *o, depth+1); pos == scan.Failed {
+				if pos = w.blocks(data, pos, *o, depth+int(o.unionLevels)+1); pos == scan.Failed {
 					return w.failedAt(of, i, item)
 				}
 				continue
@@ -145,8 +158,8 @@ func (w *walker) failedAt(of op, part, item int) int {
 
 // blocks checks an array or a map. A path has the position of a map's entry, because its key is data.
 func (w *walker) blocks(data []byte, pos int, of op, depth int) int {
-	if depth > limits.RecordCheckDepth {
-		return w.Stop(format.ErrTooDeep)
+	if depth > maxDepth {
+		return w.Stop(errTooDeep)
 	}
 	// The key of a map is its first part, so only an array can have empty or fixed items.
 	item := w.ops[of.first]
@@ -213,8 +226,8 @@ func (w *walker) skipNumbers(data []byte, pos, count int, of code) (end, skipped
 
 // empty counts values that have no bytes.
 func (w *walker) empty(pos int, o op, count int64, depth int) int {
-	if depth+int(o.first) > limits.RecordCheckDepth {
-		return w.Stop(format.ErrTooDeep)
+	if depth+int(o.unionLevels)+recordLevels*int(o.first) > maxDepth {
+		return w.Stop(errTooDeep)
 	}
 	if count > w.emptyLeft/o.emptyValues() {
 		return w.Fail(fmt.Sprintf("it has more than %d values that take no bytes", limits.RecordEmptyValues))
@@ -241,8 +254,10 @@ func (w *walker) scalar(data []byte, pos int, o op, depth int) int {
 		_, pos = w.long(data, pos)
 	case opEnum:
 		_, pos = w.index(data, pos, o.size, "the enum has no symbol")
-	case opTimeMillis, opTimeMicros:
-		return w.timeOfDay(data, pos, o.code)
+	case opTime:
+		return w.time(data, pos, &timeRanges[o.first])
+	case opDuration:
+		return w.duration(data, pos)
 	default:
 		var content []byte
 		if content, pos = w.sized(data, pos); pos != scan.Failed && !w.content(content, o.code) {

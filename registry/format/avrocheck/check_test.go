@@ -8,8 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
-	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/registry/format"
 	"kaas/registry/format/avroschema"
@@ -54,6 +54,7 @@ func recordOf(name string, types ...string) string {
 const (
 	twoSymbols = `{"type":"enum","name":"E","symbols":["A","B"]}`
 	decimal    = `{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}`
+	duration   = `{"type":"fixed","name":"D","size":12,"logicalType":"duration"}`
 	someUUID   = "123e4567-e89b-12d3-a456-426614174000"
 )
 
@@ -102,14 +103,21 @@ func TestVerdicts(t *testing.T) {
 		{mapOf(`"null"`), long(1) + sized("k") + "\x00", ""},
 		{mapOf(`"null"`), long(2) + sized("k") + sized("\xff") + "\x00", "f0[1]: the string is not UTF-8"},
 		{logical("string", "uuid"), sized(someUUID), ""},
-		{logical("string", "uuid"), sized("1-2-3-4-A"), ""},
+		{logical("string", "uuid"), sized(strings.ToUpper(someUUID)), ""},
+		{logical("string", "uuid"), sized("1-2-3-4-A"), "not a UUID"},
+		{logical("string", "uuid"), sized(someUUID[:32]), "not a UUID"},
+		{logical("string", "uuid"), sized(someUUID[1:] + "0"), "not a UUID"},
+		{logical("string", "uuid"), sized(someUUID[:35] + "-"), "not a UUID"},
 		{logical("string", "uuid"), sized(""), "not a UUID"},
 		{logical("string", "uuid"), sized("x" + someUUID[1:]), "not a UUID"},
-		{logical("int", "time-millis"), long(86_400_000), ""},
-		{logical("int", "time-millis"), long(86_400_001), "time of day"},
+		{logical("int", "time-millis"), long(86_399_999), ""},
+		{logical("int", "time-millis"), long(86_400_000), "time of day"},
 		{logical("long", "time-micros"), long(-1), "time of day"},
 		{logical("long", "time-millis"), long(-1), ""},
-		{logical("long", "timestamp-millis"), long(math.MaxInt64), ""},
+		{logical("long", "timestamp-nanos"), long(math.MaxInt64), ""},
+		{duration, "\x00\x00\x00\x00\xff\xc9\x9a\x3b\xff\x5b\x26\x05", ""},
+		{duration, "\x00\x00\x00\x00\xff\xc9\x9a\x3b\x00\x5c\x26\x05", "a billion days"},
+		{duration, "\x56\xa0\xfc\x01\x00\x00\x00\x00\x00\x00\x00\x00", "a billion days"},
 		{`{"type":"long","connect.name":"io.debezium.time.MicroTime"}`, long(-1), ""},
 		{decimal, sized("more digits than its precision"), ""},
 		{decimal, sized(""), "no bytes"},
@@ -133,6 +141,31 @@ func TestVerdicts(t *testing.T) {
 			}
 			if check(c, value+"\x00") == nil {
 				t.Errorf("%s takes a byte after %q", row[0], value)
+			}
+		}
+	}
+}
+
+func TestTimesAreThoseOfPython(t *testing.T) {
+	t.Parallel()
+	first, end := time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
+	for schema, valid := range map[string][2]int64{
+		logical("int", "date"):                    {first.Unix() / 86400, end.Unix() / 86400},
+		logical("int", "time-millis"):             {0, 864e5},
+		logical("long", "time-micros"):            {0, 864e8},
+		logical("long", "timestamp-millis"):       {first.UnixMilli(), end.UnixMilli()},
+		logical("long", "local-timestamp-millis"): {first.UnixMilli(), end.UnixMilli()},
+		logical("long", "timestamp-micros"):       {first.UnixMicro(), end.UnixMicro()},
+		logical("long", "local-timestamp-micros"): {first.UnixMicro(), end.UnixMicro()},
+	} {
+		c := compile(t, recordOf("R", schema, `"double"`))
+		values := []int64{valid[0] - 1, valid[0], valid[1] - 1, valid[1]}
+		for bit := range 63 {
+			values = append(values, 1<<bit-1, -1<<bit)
+		}
+		for _, n := range values {
+			if err := check(c, long(n)+"a double"); (err == nil) != (n >= valid[0] && n < valid[1]) {
+				t.Errorf("%s with %d: %v", schema, n, err)
 			}
 		}
 	}
@@ -180,16 +213,23 @@ func TestTypesAtTheTopLevel(t *testing.T) {
 func TestDepth(t *testing.T) {
 	t.Parallel()
 	list := compile(t, recordOf("L", `["null","L"]`))
-	links := strings.Repeat("\x02", limits.RecordCheckDepth-1)
+	links := strings.Repeat("\x02", 66) // fastavro 1.17 reads no more
 	testutil.Must(t, check(list, links+"\x00"))
 	if err := check(list, links+"\x02\x00"); !errors.Is(err, format.ErrTooDeep) {
 		t.Errorf("a longer list gives %v", err)
+	}
+	tree := compile(t, recordOf("T", `["null",`+arrayOf(`["null","T"]`)+`]`))
+	for records, want := range map[int]error{40: nil, 41: format.ErrTooDeep} {
+		value := strings.Repeat("\x02", 3*(records-1)) + strings.Repeat("\x00", records)
+		if err := check(tree, value); !errors.Is(err, want) {
+			t.Errorf("a tree of %d records gives %v", records, err)
+		}
 	}
 	if err := check(compile(t, recordOf("R", `"R"`, `"R"`)), ""); !errors.Is(err, format.ErrTooDeep) {
 		t.Errorf("a record that contains itself gives %v", err)
 	}
 	mismatch, ok := errors.AsType[*format.Mismatch](check(list, links+"\x04"))
-	if !ok || len(mismatch.Path) > 210 || !strings.HasPrefix(mismatch.Path, "…f0.f0") {
+	if !ok || len(mismatch.Path) > 210 || !strings.HasSuffix(mismatch.Path, "f0.f0") {
 		t.Errorf("a deep mismatch is %v", mismatch)
 	}
 }
@@ -205,10 +245,10 @@ func doubling(first string, levels int) string {
 
 func TestExponentialSchemasTakeFewSteps(t *testing.T) {
 	t.Parallel()
-	empty := compile(t, doubling(`"null"`, 200))
+	empty := compile(t, doubling(`"null"`, 90))
 	testutil.Must(t, check(empty, long(10)))
-	for _, c := range []format.Checker{empty, compile(t, doubling(`"int"`, 200))} {
-		used, err := checkWith(c, []byte(long(200)), math.MaxInt)
+	for _, c := range []format.Checker{empty, compile(t, doubling(`"int"`, 90))} {
+		used, err := checkWith(c, []byte(long(90)), math.MaxInt)
 		if _, ok := errors.AsType[*format.Mismatch](err); !ok || used > 1000 || c.Bytes() > 100_000 {
 			t.Errorf("%v after %d steps, with a checker of %d bytes", err, used, c.Bytes())
 		}

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"unsafe"
 
-	"kaas/internal/limits"
 	"kaas/registry/format"
 	"kaas/registry/format/avroschema"
 	"kaas/registry/format/scan"
@@ -41,14 +40,17 @@ const (
 	opMap
 	// These are the logical types that have invalid values.
 	opUUID
-	opTimeMillis
-	opTimeMicros
+	// opTime lies in timeRanges[first], as does any number from 0 that has up to size bytes.
+	opTime
+	opDuration
 	opDecimal
 	opBigDecimal
 )
 
 type op struct {
-	code        code
+	code code
+	// unionLevels is 1 for a branch of a union.
+	unionLevels uint8
 	first, size int32
 }
 
@@ -67,9 +69,8 @@ type recordType struct {
 	name string
 	// isRaw is true for the schema "bytes", whose values Confluent's serializers write without a length.
 	isRaw bool
-	// start has the instructions of the value, which is startDepth levels deep.
-	start      op
-	startDepth int
+	// start has the instructions of the value.
+	start op
 }
 
 func (t *recordType) Name() string { return t.name }
@@ -104,7 +105,7 @@ func Compile(t *avroschema.Type) format.Checker {
 		c.fill(c.pending[i])
 	}
 	if only := p.ops[p.root.start.first]; only.code == opRecord {
-		p.root.start, p.root.startDepth = only, 1 // saves a call for each check
+		p.root.start = only // saves a call for each check
 	}
 	if t.Kind == avroschema.Union {
 		p.branches = make([]recordType, len(t.Parts))
@@ -128,7 +129,7 @@ func (c *compiler) nameOf(t *avroschema.Type) string {
 }
 
 func (c *compiler) reserve(code code, parts int) op {
-	o := op{code, int32(len(c.ops)), int32(parts)}
+	o := op{code: code, first: int32(len(c.ops)), size: int32(parts)}
 	c.ops = append(c.ops, make([]op, parts)...)
 	c.names = append(c.names, make([]string, parts)...)
 	return o
@@ -138,6 +139,9 @@ func (c *compiler) sequence(code code, parts ...*avroschema.Type) op {
 	o := c.reserve(code, len(parts))
 	for i, part := range parts {
 		compiled := c.compile(part) // it may move c.ops
+		if code == opUnion {
+			compiled.unionLevels = 1
+		}
 		c.ops[int(o.first)+i] = compiled
 	}
 	return o
@@ -169,6 +173,9 @@ func (c *compiler) compile(t *avroschema.Type) op {
 		if t.SizeBytes == 0 {
 			return op{code: opNull}
 		}
+		if name, _ := t.LogicalNames(); name == "duration" && t.SizeBytes == durationBytes {
+			return op{code: opDuration}
+		}
 		return op{code: opFixed, size: int32(min(t.SizeBytes, math.MaxInt32))} // no record is that long
 	case avroschema.Enum:
 		return op{code: opEnum, size: int32(len(t.Symbols))}
@@ -181,6 +188,9 @@ func (c *compiler) compile(t *avroschema.Type) op {
 	case avroschema.Record:
 		return c.record(t)
 	}
+	if o, ok := timeOp(t); ok {
+		return o
+	}
 	return op{code: withLogicalType(t)}
 }
 
@@ -189,12 +199,8 @@ func withLogicalType(t *avroschema.Type) code {
 	name, _ := t.LogicalNames()
 	_, isDecimal := t.Decimal()
 	switch {
-	case t.Kind == avroschema.Int && name == "time-millis":
-		return opTimeMillis
 	case t.Kind == avroschema.Int:
 		return opInt
-	case t.Kind == avroschema.Long && name == "time-micros":
-		return opTimeMicros
 	case t.Kind == avroschema.Long:
 		return opLong
 	case t.Kind == avroschema.String && name == "uuid":
@@ -231,7 +237,7 @@ func (c *compiler) record(t *avroschema.Type) op {
 		values = min(values+inner.emptyValues(), math.MaxInt32)
 		depth = max(depth, inner.first)
 	}
-	c.records[t] = op{opEmpty, min(depth, limits.RecordCheckDepth) + 1, int32(values)}
+	c.records[t] = op{code: opEmpty, first: min(depth, maxDepth) + 1, size: int32(values)}
 	return c.records[t]
 }
 

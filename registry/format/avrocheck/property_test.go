@@ -23,6 +23,7 @@ var (
 		"the string is not UTF-8",                                                      // Java replaces the bytes, and Python throws
 		"the size of a block",                                                          // only a reader that skips the block uses it
 		"not a UUID", "a time of day", "a decimal has no bytes", "a big-decimal lacks", // Java throws
+		"outside the years", // Python throws
 	}
 	onlyLibraryRefuses = []string{
 		"big-decimal", "decimal unscaled value", // Java ignores bytes after the scale, and has no limits
@@ -48,7 +49,7 @@ func compare(t *testing.T, c format.Checker, library *avro.Schema, schema string
 	case want != nil && mentions(want, onlyLibraryRefuses):
 	// They count values without bytes, and levels, in slightly different ways.
 	case got != nil && strings.Contains(got.Error(), "take no bytes"), want != nil && strings.Contains(want.Error(), "zero-byte"):
-	case len(value) > 300 && (errors.Is(got, format.ErrTooDeep) || strings.Contains(fmt.Sprint(want), "deep")):
+	case len(value) > 60 && (errors.Is(got, format.ErrTooDeep) || strings.Contains(fmt.Sprint(want), "deep")):
 	default:
 		t.Fatalf("%s with %q: the checker says %v, and the library %v", schema, value, got, want)
 	}
@@ -112,7 +113,7 @@ func (g *generator) primitive(int) sample {
 		sample{"bytes", logical("bytes", "big-decimal"), func() string { return sized(sized(g.bytes(2)) + g.integer(4)) }},
 		sample{"int", logical("int", "time-millis"), func() string { return long(g.Int64N(864e5)) }},
 		sample{"long", logical("long", "time-micros"), func() string { return long(g.Int64N(864e8)) }},
-		sample{"long", logical("long", "timestamp-micros"), func() string { return g.integer(64) }})
+		sample{"long", logical("long", "timestamp-micros"), func() string { return g.integer(56) }})
 }
 
 func (g *generator) enumOrFixed(int) sample {

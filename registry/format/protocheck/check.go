@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"kaas/internal/limits"
 	"kaas/registry/format"
 	"kaas/registry/format/scan"
 )
@@ -16,7 +15,14 @@ const (
 	cutShort = "the data ends before the value does"
 	// packedBytesPerStep is for varints. Numbers of a fixed size are not looked at.
 	packedBytesPerStep = 4
+	// maxNesting is how many levels of messages and groups the libraries of Java, C++ and Python read
+	// below the record's own message.
+	maxNesting = 100
+	// shortVarintBytes is the most that Python reads for a tag or a length, and Java for a message index.
+	shortVarintBytes = 5
 )
+
+var errTooDeep error = format.TooDeep(fmt.Sprintf("its messages are nested more than %d levels deep", maxNesting))
 
 // unknownType is the type of a group that the schema lacks.
 var unknownType message
@@ -41,7 +47,7 @@ type walker struct {
 func (m *message) Check(value []byte, steps int) (used int, err error) {
 	var w walker
 	w.Steps = steps
-	if w.message(m, value, 0, 0, 1) != scan.Failed && w.mayLackRequired {
+	if w.message(m, value, 0, 0, 0) != scan.Failed && w.mayLackRequired {
 		w.checkRequired(m, value)
 	}
 	return w.Result(steps)
@@ -49,8 +55,8 @@ func (m *message) Check(value []byte, steps int) (used int, err error) {
 
 // message checks fields up to the end of data. If group is not 0, it stops after that group's end tag.
 func (w *walker) message(m *message, data []byte, pos int, group protowire.Number, depth int) int {
-	if depth > limits.RecordCheckDepth {
-		return w.Stop(format.ErrTooDeep)
+	if depth > maxNesting {
+		return w.Stop(errTooDeep)
 	}
 	start := pos
 	missing := m.required
@@ -295,8 +301,16 @@ func (w *walker) varint(data []byte, pos int) (n uint64, end int) {
 	return 0, w.Fail("a number has more than 64 bits")
 }
 
+func (w *walker) shortVarint(data []byte, pos int) (n uint64, end int) {
+	n, end = w.varint(data, pos)
+	if end-pos > shortVarintBytes {
+		return 0, w.Fail("a tag or a length has more than five bytes")
+	}
+	return n, end
+}
+
 func (w *walker) tag(data []byte, pos int) (tag uint32, end int) {
-	n, end := w.varint(data, pos)
+	n, end := w.shortVarint(data, pos)
 	if end != scan.Failed && (n>>3 < uint64(protowire.MinValidNumber) || n>>3 > uint64(protowire.MaxValidNumber)) {
 		return 0, w.Fail("a tag has no valid field number")
 	}
@@ -305,7 +319,7 @@ func (w *walker) tag(data []byte, pos int) (tag uint32, end int) {
 
 // sized returns the bounds of the bytes that follow a length, or scan.Failed twice.
 func (w *walker) sized(data []byte, pos int) (start, end int) {
-	size, start := w.varint(data, pos)
+	size, start := w.shortVarint(data, pos)
 	if start == scan.Failed {
 		return start, start
 	}

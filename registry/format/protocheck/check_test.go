@@ -10,7 +10,6 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/registry/format"
 	"kaas/registry/format/protobuf/protofile"
@@ -93,7 +92,10 @@ func TestVerdicts(t *testing.T) {
 			{delimited(1, "a"), "field n: it does not have the wire type VARINT"},
 			{integer(536870911, 1), "field far: it does not have the wire type I32"},
 			{delimited(2, many("a", 200)+"\xff"), "field s: the string is not UTF-8"},
-			{"\x12" + varint(math.MaxUint64), "field s: the data ends"},
+			{"\x12" + varint(math.MaxUint32), "field s: the data ends"},
+			{"\x92\x80\x80\x80\x00\x81\x80\x80\x80\x00a", ""},
+			{"\x92\x80\x80\x80\x80\x00\x01a", "more than five bytes"},
+			{"\x12\x81\x80\x80\x80\x80\x00a", "field s: a tag or a length has more"},
 			{delimited(3, "") + a + delimited(3, delimited(3, b)), "field list[1].list[0].s: "},
 			{delimited(3, "\x08") + "\x01", "field list[0].n: the data ends"},
 			{integer(4, 1) + delimited(4, many("\x81\x01", 9)+varint(math.MaxUint64)) + delimited(4, ""), ""},
@@ -122,10 +124,13 @@ func TestVerdicts(t *testing.T) {
 			{integer(9, 1) + delimited(10, ""), ""},
 			{delimited(9, ""), "field x: "},
 		},
-		edition + `message M { string s = 1; map<string, string> raw = 2 [features.utf8_validation = NONE];
+		proto2 + `message M { map<string, string> tags = 1; }`: {
+			{delimited(1, delimited(2, "\xff")), "field tags[0].value: the string is not UTF-8"},
+		},
+		edition + `message M { string s = 1; string raw = 2 [features.utf8_validation = NONE];
 			N n = 3 [features.message_encoding = DELIMITED]; } message N { int32 a = 1 [features.field_presence = LEGACY_REQUIRED]; }`: {
 			{delimited(1, "\xff"), "not UTF-8"},
-			{delimited(2, delimited(1, "\xff")) + group(3, a), ""},
+			{delimited(2, "\xff") + group(3, a), ""},
 			{delimited(3, a), "SGROUP"},
 			{group(3, ""), "field n.a: it is required"},
 		},
@@ -198,7 +203,9 @@ func TestMessageIndex(t *testing.T) {
 		{compact, "\x00", "p.M"},
 		{compact, "\x02\x00", "p.M"},
 		{compact, "\x02\x02", "p.N"},
-		{compact, "\x01\x01", "p.N"}, // without zigzag
+		{compact, "\x01\x01", "malformed"}, // without zigzag
+		{compact, "\x02\x82\x80\x80\x80\x00", "p.N"},
+		{compact, "\x02\x82\x80\x80\x80\x80\x00", "malformed"},
 		{compact, "\x04\x00\x02", "p.M.B"},
 		{speltOut, "\x04\x00\x02", "p.M.A"},
 		{speltOut, "\x04\x00\x00", "no Protobuf message type"},
@@ -226,13 +233,13 @@ func TestDepth(t *testing.T) {
 		}
 		return value
 	}
-	testutil.Must(t, check(recordType, nest(delimited, 6, limits.RecordCheckDepth-1, "")))
-	for _, value := range []string{nest(delimited, 6, limits.RecordCheckDepth, ""), nest(group, 99, limits.RecordCheckDepth, "")} {
+	testutil.Must(t, check(recordType, nest(delimited, 6, 100, "")))
+	for _, value := range []string{nest(delimited, 6, 101, ""), nest(group, 99, 101, "")} {
 		if err := check(recordType, value); !errors.Is(err, format.ErrTooDeep) {
 			t.Errorf("one more level gives %v", err)
 		}
 	}
-	mismatch, ok := errors.AsType[*format.Mismatch](check(recordType, nest(delimited, 6, 900, delimited(1, ""))))
+	mismatch, ok := errors.AsType[*format.Mismatch](check(recordType, nest(delimited, 6, 99, delimited(1, ""))))
 	if !ok || len(mismatch.Path) > 210 || !strings.HasSuffix(mismatch.Path, "m.m.p.a") {
 		t.Errorf("a deep mismatch is %v", mismatch)
 	}

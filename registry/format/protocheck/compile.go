@@ -283,6 +283,9 @@ func kindOf(f protoreflect.FieldDescriptor) kind {
 }
 
 func needsUTF8(f protoreflect.FieldDescriptor) bool {
+	if f.ContainingMessage().IsMapEntry() {
+		return true // Java checks it in any syntax
+	}
 	if f.Syntax() != protoreflect.Editions {
 		return f.Syntax() == protoreflect.Proto3
 	}

@@ -20,11 +20,10 @@ func (d DeclaredEntries) HasPosition(t protoreflect.MessageDescriptor) bool {
 // ReadIndex reads the message index at the start of a payload. It appends the position of the type at
 // each level of nesting to dst.
 func ReadIndex(dst []int64, payload []byte) (path []int64, rest []byte, _ error) {
-	// An odd first byte would be a negative count. Early Python clients wrote without zigzag.
-	unsigned := len(payload) > 0 && payload[0]%2 == 1
+	unsigned := lacksZigzag(payload)
 	next := func() int64 {
 		n, size := binary.Uvarint(payload)
-		if size <= 0 || !unsigned && n%2 == 1 {
+		if size <= 0 || size > shortVarintBytes || !unsigned && n%2 == 1 {
 			return -1
 		}
 		payload = payload[size:]
@@ -50,6 +49,10 @@ func ReadIndex(dst []int64, payload []byte) (path []int64, rest []byte, _ error)
 	return dst, payload, nil
 }
 
+// lacksZigzag recognizes the index of early Python clients by its first byte, which would be a negative
+// count. kaas shows such records, but Confluent's deserializers throw for them.
+func lacksZigzag(payload []byte) bool { return len(payload) > 0 && payload[0]%2 == 1 }
+
 func errMalformedIndex() error {
 	return &format.Mismatch{Problem: "the index of the Protobuf message type is malformed"}
 }
@@ -64,6 +67,10 @@ type position struct {
 func (p *program) Select(payload []byte) (format.RecordType, []byte, error) {
 	if len(payload) > 0 && payload[0] == 0 && len(p.top) > 0 && p.top[0].message != nil {
 		return p.top[0].message, payload[1:], nil
+	}
+	if lacksZigzag(payload) {
+		return nil, nil, &format.Mismatch{Problem: "the index of the Protobuf message type is malformed, " +
+			"or lacks zigzag as with Python's use.deprecated.format"}
 	}
 	var buffer [limits.ProtobufNesting]int64
 	path, rest, err := ReadIndex(buffer[:0], payload)

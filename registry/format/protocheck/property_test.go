@@ -7,13 +7,13 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
 	"kaas/registry/format"
 	"kaas/registry/format/protobuf/protofile"
@@ -71,6 +71,8 @@ type differences struct {
 	highNumberInGroup bool
 	// incompleteEntry lacks a required field. The library overlooks that if the map has its key again.
 	incompleteEntry bool
+	// entryWithoutUTF8 has a string at which Java throws in any syntax.
+	entryWithoutUTF8 bool
 }
 
 // find takes nil for an unknown type. It stops at malformed data.
@@ -103,6 +105,8 @@ func (d *differences) find(p pair, t protoreflect.MessageDescriptor, data []byte
 				entry.Mutable(f.MapValue())
 				d.incompleteEntry = d.incompleteEntry || proto.UnmarshalOptions{Resolver: p.types, Merge: true}.Unmarshal(contents, entry) != nil
 			}
+		case t.IsMapEntry() && f.Kind() == protoreflect.StringKind:
+			d.entryWithoutUTF8 = d.entryWithoutUTF8 || !utf8.Valid(contents)
 		case f.Enum() != nil && f.Enum().IsClosed():
 			for n, size := protowire.ConsumeVarint(contents); size > 0; n, size = protowire.ConsumeVarint(contents) {
 				contents = contents[size:]
@@ -135,7 +139,9 @@ func (p pair) compare(t *testing.T, value []byte) error {
 	switch {
 	case (got == nil) == (want == nil):
 	case d.incompleteEntry && strings.Contains(fmt.Sprint(got), "it is required"):
-	case errors.Is(got, format.ErrTooDeep) && len(value) > limits.RecordCheckDepth:
+	case errors.Is(got, format.ErrTooDeep) && len(value) > maxNesting:
+	case strings.Contains(fmt.Sprint(got), "more than five bytes"): // Python throws
+	case d.entryWithoutUTF8 && strings.Contains(fmt.Sprint(got), "not UTF-8"):
 	default:
 		t.Fatalf("%s with %q: the checker says %v, and the library %v", p.schema, value, got, want)
 	}
