@@ -42,6 +42,9 @@ const (
 type decoders struct {
 	// busy has an element for each goroutine that decodes. Others wait in the order of their arrival.
 	busy chan struct{}
+	// long has an element for each schema check that may take seconds. Such checks get half of the
+	// decoders, so the others stay free for short work. Lock order: long, busy.
+	long chan struct{}
 	// waitingBytes is the sum of producePartition.waitingBytes.
 	waitingBytes atomic.Int64
 }
@@ -57,10 +60,14 @@ func decoderCount(processors int, memoryLimitBytes int64) int {
 
 func (d *decoders) init(memoryLimitBytes int64) {
 	d.busy = make(chan struct{}, decoderCount(runtime.GOMAXPROCS(0), memoryLimitBytes))
+	d.long = make(chan struct{}, cap(d.busy)/2)
 }
 
 func (d *decoders) acquire() { d.busy <- struct{}{} }
 func (d *decoders) release() { <-d.busy }
+
+func (d *decoders) beginLong() { d.long <- struct{}{} }
+func (d *decoders) endLong()   { <-d.long }
 
 // validateInline validates the compressed batches of a small request without waiting. It returns
 // false as soon as they exceed their budget. Uncompressed batches are left to appendBatch, unless their

@@ -36,26 +36,39 @@ func (o *produceOperation) withSchemaCheck(p *producePartition, pass func(logsto
 		o.schemaCheck = o.broker.schemas.NewCheck(place)
 	}
 	check := o.schemaCheck
-	check.Begin(p.state.TopicName, p.schemaRules)
+	check.Begin(p.state.TopicName, p.schemaRules, batch.View(p.batch).RecordCount())
 	err := pass(validator.With(check))
 	for !o.budget.NoWait && errors.Is(err, batch.ErrOverBudget) {
-		o.awaitSchemas()
-		err = pass(validator.With(check))
-	}
-	if err != nil {
-		return err
+		err = o.passAgain(func() error { return pass(validator.With(check)) })
 	}
 	if !o.budget.NoWait {
 		o.budget.LeftBytes -= check.Result().Steps // a step takes about as long as inflating a byte
 	}
+	if err != nil {
+		return err
+	}
 	return o.schemaVerdict(p, check.Result())
 }
 
-// awaitSchemas lets other connections have the decoder while the request waits for the registry.
-func (o *produceOperation) awaitSchemas() {
-	o.broker.data.decoders.release()
-	defer o.broker.data.decoders.acquire()
-	o.schemaCheck.Await()
+// passAgain continues a check that has stopped. Other connections have the decoder while the request
+// waits for the registry, or for other long checks.
+func (o *produceOperation) passAgain(pass func() error) error {
+	decoders := &o.broker.data.decoders
+	if o.awaitSchemas() {
+		defer decoders.endLong()
+	}
+	return pass()
+}
+
+func (o *produceOperation) awaitSchemas() (isLong bool) {
+	decoders := &o.broker.data.decoders
+	decoders.release()
+	defer decoders.acquire()
+	isLong = o.schemaCheck.Await()
+	if isLong {
+		decoders.beginLong()
+	}
+	return isLong
 }
 
 // endSchemaCheck follows the last batch that the event loop or the decoders check.
@@ -91,19 +104,21 @@ func (o *produceOperation) schemaVerdict(p *producePartition, result *schemachec
 	if p.schemaRules.AcceptsInvalidRecords() {
 		return nil
 	}
-	first := result.Faults[0]
-	if first.Reason == schemacheck.Unavailable {
-		return &logstore.RejectedError{Cause: kerr.RequestTimedOut, Message: first.Message}
+	if result.TooLarge {
+		// Java's producer splits the batch, and sends the parts.
+		return &logstore.RejectedError{Cause: logstore.ErrMessageTooLarge, Message: result.Faults[0].Message}
 	}
-	// Some clients show only the batch's message.
-	rejected := &logstore.RejectedError{
-		Cause:   logstore.ErrInvalidRecord,
-		Message: fmt.Sprintf("Record %d of the batch has failed schema validation. %s", first.Index, first.Message),
-	}
+	var records []logstore.RecordError
 	for _, f := range result.Faults {
 		if f.Reason != schemacheck.Unavailable {
-			rejected.Records = append(rejected.Records, logstore.RecordError{BatchIndex: f.Index, Message: f.Message})
+			records = append(records, logstore.RecordError{BatchIndex: f.Index, Message: f.Message})
 		}
 	}
-	return rejected
+	if len(records) == 0 {
+		return &logstore.RejectedError{Cause: kerr.RequestTimedOut, Message: result.Faults[0].Message}
+	}
+	// Some clients show only the batch's message.
+	first := records[0]
+	message := fmt.Sprintf("Record %d of the batch has failed schema validation. %s", first.BatchIndex, first.Message)
+	return &logstore.RejectedError{Cause: logstore.ErrInvalidRecord, Message: message, Records: records}
 }

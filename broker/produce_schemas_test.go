@@ -28,14 +28,15 @@ type slowCheck struct {
 
 func (r *slowRegistry) NewCheck(schemacheck.Place) schemacheck.Check { return &slowCheck{registry: r} }
 
-func (c *slowCheck) Begin(string, *config.Topic)                          {}
+func (c *slowCheck) Begin(string, *config.Topic, int32)                   {}
 func (c *slowCheck) Inspect(int32, []byte, []byte, batch.RawHeaders) bool { return c.result != nil }
 func (c *slowCheck) Result() *schemacheck.Result                          { return c.result }
 func (c *slowCheck) Release()                                             {}
 
-func (c *slowCheck) Await() {
+func (c *slowCheck) Await() bool {
 	c.registry.waiting <- struct{}{}
 	c.result = new(<-c.registry.verdict)
+	return false
 }
 
 func newValidatingBroker(t *testing.T, action string) *Broker {
@@ -75,6 +76,57 @@ func TestWaitForTheRegistryHoldsNoDecoder(t *testing.T) {
 	}
 	if end := b.catalog.Topic("checked").Partitions[0].Log.LogEndOffset(); end != 0 {
 		t.Errorf("%d records were appended", end)
+	}
+}
+
+// longCheck asks for more steps, and then takes until it gets its verdict.
+type longCheck struct {
+	slowCheck
+	isLong bool
+}
+
+type longChecks struct{ slowRegistry }
+
+func (r *longChecks) NewCheck(schemacheck.Place) schemacheck.Check {
+	return &longCheck{slowCheck: slowCheck{registry: &r.slowRegistry}}
+}
+
+func (c *longCheck) Await() bool {
+	c.isLong = true
+	c.registry.waiting <- struct{}{}
+	return true
+}
+
+func (c *longCheck) Inspect(int32, []byte, []byte, batch.RawHeaders) bool {
+	if c.isLong {
+		c.result = new(<-c.registry.verdict)
+	}
+	return c.isLong
+}
+
+func TestLongChecksLeaveDecodersFree(t *testing.T) {
+	t.Parallel()
+	b := newValidatingBroker(t, "reject")
+	registry := &longChecks{slowRegistry{make(chan struct{}), make(chan schemacheck.Result)}}
+	b.schemas = registry
+	request := produceOne(t, b, 9, -1, "checked", 0, testBatch("value"))
+	var waiting []*replySink
+	for range cap(b.data.decoders.busy) + 1 {
+		waiting = append(waiting, send(t, b, testConnection(), request))
+		<-registry.waiting
+	}
+	large := buildBatch(batch.Builder{Compression: batch.LZ4}, strings.Repeat("a", 2*validateInlinePlainBytes))
+	other := produceOne(t, b, 9, -1, "plain", 0, large)
+	if p := partitionResult(t, other, send(t, b, testConnection(), other)); p.ErrorCode != 0 {
+		t.Errorf("another topic: %+v", p)
+	}
+	for range waiting {
+		registry.verdict <- schemacheck.Result{TooLarge: true, Faults: []schemacheck.Fault{{Reason: schemacheck.TooComplex}}}
+	}
+	for _, sink := range waiting {
+		if p := partitionResult(t, request, sink); p.ErrorCode != kerr.MessageTooLarge.Code || len(p.ErrorRecords) > 0 {
+			t.Errorf("a batch that takes too many steps: %+v", p)
+		}
 	}
 }
 

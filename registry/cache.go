@@ -245,17 +245,21 @@ func (c *parsedCache) remove(e *entry) {
 	}
 }
 
-// count takes up to limitBytes as state, because that much can stay. The rest is work.
-//
 // +checklocks:c.mu
 func (c *parsedCache) count(growth int64) {
-	lasting := min(c.bytes+growth, c.limitBytes) - min(c.bytes, c.limitBytes)
-	c.bytes += growth
+	c.bytes = countCached(c.share, c.bytes, growth, c.limitBytes)
+}
+
+// countCached returns the new size of a cache. It takes up to limitBytes from the share as state,
+// because that much can stay. The rest is work.
+func countCached(share *budget.Share, bytes, growth, limitBytes int64) int64 {
+	lasting := min(bytes+growth, limitBytes) - min(bytes, limitBytes)
 	if growth > 0 {
-		c.share.Take(lasting)
-		c.share.TakeWork(growth - lasting)
+		share.Take(lasting)
+		share.TakeWork(growth - lasting)
 	} else {
-		c.share.Release(-lasting)
-		c.share.ReleaseWork(lasting - growth)
+		share.Release(-lasting)
+		share.ReleaseWork(lasting - growth)
 	}
+	return bytes + growth
 }

@@ -33,10 +33,11 @@ func (s *Service) current(ctx context.Context) (*state.Image, error) {
 }
 
 // CountMemory brings the memory share up to date with the image. Every request does so too. It also
-// shrinks the cache, if other shares have taken the memory that it has borrowed.
+// shrinks the caches, if other shares have taken the memory that they have borrowed.
 func (s *Service) CountMemory() {
 	s.image()
 	s.cache.reclaim()
+	s.checkers.reclaim()
 }
 
 // readKnown is for what serializers need during a failover, and what a deletion can change. It

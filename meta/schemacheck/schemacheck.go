@@ -25,13 +25,14 @@ const (
 // Check validates the batches of one request, one after the other. It belongs to one goroutine.
 //
 // After Begin, the caller passes the batch's records to Inspect. That stops at a record about which it
-// cannot decide yet. On an event loop the caller then gives up. On a worker it calls Await, and passes
-// the records again.
+// cannot decide yet, or at the last one if it has postponed some. On an event loop the caller then gives
+// up. On a worker it calls Await, and passes the records again.
 type Check interface {
-	Begin(topic string, rules *config.Topic)
+	Begin(topic string, rules *config.Topic, records int32)
 	batch.Inspector
-	// Await gets what Inspect has lacked. It blocks.
-	Await()
+	// Await gets what Inspect has lacked. It blocks. isLong says that the batch has used up the work of
+	// a usual one, and that the next pass may take seconds.
+	Await() (isLong bool)
 	// Result is complete when Inspect has seen all records, and valid until the next Begin.
 	Result() *Result
 	// Release ends the use of the check.
@@ -42,8 +43,10 @@ type Check interface {
 type Result struct {
 	// Counts has the number of invalid records for each reason.
 	Counts [Reasons]int64
-	// Faults describe the first of them, up to limits.RecordErrors.
+	// Faults describe up to limits.RecordErrors of them, in the order of the records.
 	Faults []Fault
+	// TooLarge says that the only fault is the batch's: its records take too much work together.
+	TooLarge bool
 	// Steps is the work that the check has taken.
 	Steps int
 }

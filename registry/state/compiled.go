@@ -14,6 +14,15 @@ type Compiled struct {
 	RetryAt time.Time
 }
 
+// Bytes estimates the heap that it keeps.
+func (c *Compiled) Bytes() int64 {
+	const ownBytes = 256
+	if c.Err != nil {
+		return ownBytes
+	}
+	return ownBytes + c.Checker.Bytes()
+}
+
 // UsableCompiled returns nil if the schema has yet to be compiled.
 func (s *Schema) UsableCompiled() *Compiled {
 	compiled := s.Compiled.Load()

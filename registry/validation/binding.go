@@ -13,6 +13,8 @@ const (
 	// bindingSteps is the cost of finding a kept binding, and lookupSteps that of a lookup in the image.
 	bindingSteps = 10
 	lookupSteps  = 100
+	// nameBytesPerStep is for hashing a record name. A JSON Schema's title can have any length.
+	nameBytesPerStep = 16
 )
 
 // binding is what a schema id means in a topic.
@@ -40,7 +42,7 @@ func (c *check) useImage(image *state.Image) {
 
 // bind does not allocate for an id that the topic has had recently.
 func (c *check) bind(p *part, id framing.SchemaID, recordName string) binding {
-	c.steps -= bindingSteps
+	c.steps -= bindingSteps + len(recordName)/nameBytesPerStep
 	key := bindingKey{c.topic, recordName, id, p.isKey, p.strategy}
 	found, kept := c.bindings[key]
 	if kept {
@@ -58,8 +60,10 @@ func (c *check) bind(p *part, id framing.SchemaID, recordName string) binding {
 // the id may be that of another context which has the subject. With a strategy by record name it cannot
 // know the subject yet, and gets the first schema that has the id.
 func (c *check) lookUp(strategy framing.Strategy, id framing.SchemaID, subject string) (first binding) {
+	c.steps -= len(subject)
 	subject = c.image.Resolve(state.Canonical(subject))
 	for schema := range c.schemasWith(id) {
+		c.steps -= lookupSteps + len(subject)
 		version := c.image.Use(state.Qualify(schema.Context, subject), schema.ID)
 		found := binding{schema, version != nil && version.Schema.Sum() == schema.Sum()}
 		if found.belongs || strategy != framing.TopicName && id.ID > 0 {

@@ -3,6 +3,7 @@ package validation
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"kaas/meta/schemacheck"
 	"kaas/registry/format"
@@ -47,18 +48,35 @@ type fault struct {
 	cause  error
 }
 
-// undecided is no verdict. The record is judged again on a worker, or after Await.
-var undecided = new(fault)
+var (
+	// undecided is no verdict. The record is judged again on a worker, or after Await.
+	undecided = new(fault)
+	// uncompiled is no verdict either. The record is judged in a later pass.
+	uncompiled = new(fault)
+	// giveUp ends the search for more invalid records in a batch that is refused anyway.
+	giveUp = new(fault)
 
-var errBatchSteps = errors.New("checking its batch takes too many steps; send smaller batches")
+	batchTooLarge = &fault{
+		schemacheck.TooComplex, errors.New("checking its batch takes too many steps; send smaller batches"),
+	}
+)
 
-// judge returns nil for a key or a value that passes.
-func (c *check) judge(p *part, header, data []byte) *fault {
+func unavailable(cause error) *fault {
+	return &fault{schemacheck.Unavailable, fmt.Errorf("the schema registry cannot tell now: %w", cause)}
+}
+
+// judge returns nil for a key or a value that passes, or that another pass judges.
+func (c *check) judge(index int32, p *part, header, data []byte) *fault {
+	framed, err := framing.Split(header, data)
+	key := postponedKey{framed.Schema, p.isKey}
+	if err != nil && c.backlog.isLaterPass || err == nil && c.backlog.skips(index, key) {
+		return nil
+	}
 	if c.steps <= 0 {
 		return c.outOfSteps()
 	}
 	c.steps--
-	framed, err := framing.Split(header, data)
+	p.passed = passed{} // it must have the id of p.resolved
 	if err != nil {
 		p.resolved = resolved{}
 		return &fault{schemacheck.NoSchemaID, err}
@@ -67,18 +85,35 @@ func (c *check) judge(p *part, header, data []byte) *fault {
 		p.resolved = resolved{id: framed.Schema, binding: c.bind(p, framed.Schema, "")}
 	}
 	recordType, value, f := c.selectType(p, &framed)
-	if f == nil && recordType != nil {
-		f = c.judgeValue(p, recordType, value)
-	}
-	if f == nil {
-		p.passed.remember(header, data[:len(data)-len(value)], recordType)
+	if f == uncompiled {
+		c.backlog.add(index, key, p.schema)
 		return nil
 	}
-	// A newer image may have the schema, or give the id a meaning in the default context.
-	if f != undecided && !c.isCurrent && (!p.belongs || p.schema.Context != "") {
-		return c.await(nil)
+	if f != nil {
+		return f
 	}
-	return f
+	p.passed.remember(header, data[:len(data)-len(value)], recordType)
+	if recordType == nil {
+		return nil
+	}
+	return c.judgeValue(p, recordType, value)
+}
+
+// confirm returns the fault, unless a newer image may have the schema, or give the id a meaning in the
+// default context.
+func (c *check) confirm(p *part, f *fault) *fault {
+	isVerdict := f.cause != nil && f != batchTooLarge && f.reason != schemacheck.Unavailable
+	if !isVerdict || f.reason == schemacheck.NoSchemaID || c.isCurrent || p.belongs && p.schema.Context == "" {
+		return f
+	}
+	if c.failure != nil {
+		return unavailable(c.failure)
+	}
+	if o := c.validator.outage.Load(); o != nil && c.rules.AcceptsInvalidRecords() && time.Now().Before(o.until) {
+		return unavailable(o.err)
+	}
+	c.lacks = currentImage
+	return undecided
 }
 
 // selectType finds the type of a record whose schema belongs to the subject. It is nil if the topic
@@ -111,12 +146,16 @@ func (c *check) selectType(p *part, framed *framing.Framed) (format.RecordType, 
 
 func (c *check) findChecker(p *part) *fault {
 	if p.compiled == nil {
-		if p.schema.Type == format.JSON && c.place == schemacheck.OnEventLoop {
-			return undecided // A pattern that backtracks can take many milliseconds.
-		}
-		if p.compiled = p.schema.UsableCompiled(); p.compiled == nil {
-			return c.await(p)
-		}
+		p.compiled = c.backlog.checkerOf(p.schema)
+	}
+	switch {
+	// The check of a JSON record needs memory, which only the decoders bound.
+	case c.place == schemacheck.OnEventLoop && (p.compiled == nil || p.schema.Type == format.JSON):
+		return undecided
+	case p.compiled == nil && c.failure != nil:
+		return unavailable(c.failure)
+	case p.compiled == nil:
+		return uncompiled
 	}
 	if err := p.compiled.Err; err != nil {
 		return &fault{schemacheck.TooComplex, fmt.Errorf("schema %v cannot be used: %w", p.id, err)}
@@ -125,6 +164,9 @@ func (c *check) findChecker(p *part) *fault {
 }
 
 func (c *check) judgeValue(p *part, recordType format.RecordType, value []byte) *fault {
+	if c.steps <= 0 {
+		return c.outOfSteps()
+	}
 	limit := format.CheckSteps(len(value))
 	steps := min(limit, c.steps)
 	used, err := recordType.Check(value, steps)
@@ -163,9 +205,16 @@ func (p *part) fault(reason schemacheck.Reason, cause error) *fault {
 	return &fault{reason, fmt.Errorf("schema %v: %w", p.id, cause)}
 }
 
+// outOfSteps never blames the record, since the records before it have taken the steps.
 func (c *check) outOfSteps() *fault {
-	if c.place == schemacheck.OnEventLoop {
+	switch {
+	case c.place == schemacheck.OnEventLoop:
 		return undecided
+	case len(c.result.Faults) > 0 && !c.rules.AcceptsInvalidRecords():
+		return giveUp
+	case c.isLong:
+		return batchTooLarge
 	}
-	return &fault{schemacheck.TooComplex, errBatchSteps}
+	c.lacks = moreSteps
+	return undecided
 }

@@ -6,7 +6,7 @@ import (
 	"kaas/registry/format"
 )
 
-// passed remembers the bytes by which the last valid key or value has named its schema and its type. A
+// passed remembers the bytes by which the last key or value has named a valid schema and type. A
 // record that has the same bytes needs no lookup. That is nearly each record of a batch.
 type passed struct {
 	// A prefix of up to eight bytes is compared as one word, of which mask selects it. Longer ones have

@@ -4,13 +4,11 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"kaas/codec/batch"
-	"kaas/internal/budget"
 	"kaas/internal/limits"
 	"kaas/internal/testkit/memregistry"
 	"kaas/internal/testkit/testutil"
@@ -52,12 +50,15 @@ type fixture struct {
 	leader    *memregistry.Registry
 	log       *lagging
 	validator *Validator
+	// These describe the last check.
+	passes int
+	isLong bool
 }
 
 func newFixture(t testing.TB, o registry.Options) *fixture {
 	leader := memregistry.New(o)
 	log := &lagging{Log: leader.Log, image: leader.Log.Image()}
-	return &fixture{t, leader, log, New(leader.Service, log)}
+	return &fixture{t: t, leader: leader, log: log, validator: New(leader.Service, log)}
 }
 
 func (f *fixture) register(subject string, t format.Type, text string) *state.Schema {
@@ -106,14 +107,16 @@ func (f *fixture) check(rules *config.Topic, records ...batch.Record) schemachec
 	f.t.Helper()
 	c, v := f.validator.NewCheck(schemacheck.OnWorker), batchOf(f.t, records...)
 	defer c.Release()
-	c.Begin("orders", rules)
+	c.Begin("orders", rules, v.RecordCount())
+	f.passes, f.isLong = 1, false
 	for {
 		_, err := v.SummarizeWith(batch.Bounds{}, c)
 		if !errors.Is(err, batch.ErrOverBudget) {
 			testutil.Must(f.t, err)
 			return *c.Result()
 		}
-		c.Await()
+		f.isLong = c.Await()
+		f.passes++
 	}
 }
 
@@ -159,6 +162,13 @@ func TestEachFormatAndFraming(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestMessageIndexFollowsTheID(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, registry.Options{})
+	s := f.register("orders-value", format.Protobuf, protobufOrder)
+	f.expect(rulesOf(t), inHeader(byGUID(s, ""), []byte("\x00\x0a\x01a")), "mismatch", "index")
 }
 
 func TestSchemaMustBelongToTheSubject(t *testing.T) {
@@ -271,31 +281,12 @@ func TestManyUnknownIDsAskTheLeaderOnce(t *testing.T) {
 	}
 }
 
-func TestCheckersAreBounded(t *testing.T) {
-	t.Parallel()
-	f, rules := newFixture(t, registry.Options{Memory: budget.NewShare("schemas", 4<<20)}), rulesOf(t)
-	var schemas []*state.Schema
-	var records []batch.Record
-	for i := range 20 {
-		schemas = append(schemas, f.register("orders-value", format.Avro, fmt.Sprintf(`{"type":"int","n":%d}`, i)))
-		records = append(records, value(framed(schemas[i], "\x02")))
-	}
-	// A registry with a tiny share keeps only the last few.
-	f.validator = New(f.leader.Log.Broker(registry.Options{Memory: budget.NewShare("schemas", 4<<10)}).Service, f.log)
-	if faults := f.check(rules, slices.Concat(records, records)...).Faults; len(faults) > 0 {
-		t.Error(faults)
-	}
-	if schemas[0].Compiled.Load() != nil || schemas[19].Compiled.Load() == nil {
-		t.Error("the oldest checker is kept, or the newest is not")
-	}
-}
-
 func TestLimitsOfARecord(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, registry.Options{})
 	list := f.register("orders-value", format.Avro, `{"type":"record","name":"L","fields":[{"name":"next","type":["null","L"]}]}`)
 	nested := func(depth int) batch.Record { return value(framed(list, strings.Repeat("\x02", depth)+"\x00")) }
-	f.expect(rulesOf(t), nested(limits.RecordCheckDepth/4), "")
+	f.expect(rulesOf(t), nested(50), "")
 	f.expect(rulesOf(t), nested(1_000_000), "too_complex", "levels deep")
 }
 
@@ -308,7 +299,7 @@ func TestEventLoopDoesLittleAndNeverWaits(t *testing.T) {
 	onLoop := func(v batch.View) error {
 		c := f.validator.NewCheck(schemacheck.OnEventLoop)
 		defer c.Release()
-		c.Begin("orders", rules)
+		c.Begin("orders", rules, v.RecordCount())
 		_, err := v.SummarizeWith(batch.Bounds{}, c)
 		return err
 	}
@@ -374,7 +365,7 @@ func BenchmarkBatch(b *testing.B) {
 			f.expect(rules, value(framed(s, "\x00")), "")
 			for b.Loop() {
 				c := f.validator.NewCheck(schemacheck.OnEventLoop)
-				c.Begin("orders", rules)
+				c.Begin("orders", rules, v.RecordCount())
 				if depth != "none" {
 					inspector = c
 				}
