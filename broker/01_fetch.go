@@ -500,6 +500,15 @@ func (p *fetchPartition) read(o *fetchOperation, maxBytes int, first, blocking b
 		return gone
 	}
 	log := p.state.Log
+	// Before the epochs are checked, because a consumer that is told of the loss gives up its position.
+	if log.IsNearGapEnd(p.fetchOffset) {
+		if !blocking {
+			return logstore.ErrWouldBlock
+		}
+		if err := log.WidenGap(p.fetchOffset); err != nil {
+			return err
+		}
+	}
 	// Watermarks are loaded before the read: what moves later is seen by the check after parking.
 	// In this order the last stable offset is never above the high watermark.
 	p.lastStableOffset, p.highWatermark, p.logStartOffset = log.LastStableOffset(), log.HighWatermark(), log.LogStartOffset()

@@ -264,7 +264,7 @@ func (g *mirrorGuide) failOver(t *testing.T, first *harness.Broker, topics []str
 	records := numbered("orders", orderPartitions, 1)
 	must(t, sendBatch(testContext(t), sourceProducer(t, standby), records...))
 	for _, r := range records {
-		if end := want[topicPartition{"orders", r.Partition}].end; r.Offset < end+1<<40 {
+		if end := want[topicPartition{"orders", r.Partition}].end; r.Offset < end+1_000_000 {
 			t.Errorf("the standby goes on at offset %d of partition %d, want a gap after %d", r.Offset, r.Partition, end)
 		}
 	}

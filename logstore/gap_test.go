@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"kaas/codec/batch"
+	"kaas/codec/offsetgap"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
@@ -30,7 +32,7 @@ func putBehindGap(t testing.TB, p *Partition, b []byte) int64 {
 	t.Helper()
 	end := p.LogEndOffset()
 	offset := put(t, p, b).BaseOffset
-	if offset <= end || !recovery.EndsGap(offset) || offset >= 1<<53 {
+	if offset < end+offsetgap.MinOffsets/2 || offset != p.Gaps().ResumeAt() {
 		t.Fatalf("the log ended at %d, and the next record has the offset %d", end, offset)
 	}
 	return offset
@@ -102,6 +104,7 @@ func TestEveryOffsetOfAGapLeadsToItsEnd(t *testing.T) {
 	put(t, p, records("old"))
 	h.noteGap(p)
 	p = h.partition("t", indexed)
+	testutil.Must(t, p.WidenGap(1<<50))
 	want := strings.Split("abcdefghijklmnopqrstuvwxyz", "")
 	for i, value := range want {
 		put(t, p, produced(int64(i), 0, 0, false, value))
@@ -114,6 +117,59 @@ func TestEveryOffsetOfAGapLeadsToItsEnd(t *testing.T) {
 		}
 		if got := len(p.Producers().List()); got != len(want) {
 			t.Errorf("%d producers, want %d", got, len(want))
+		}
+	}
+}
+
+func TestConsumerWidensAGapUntilItOpens(t *testing.T) {
+	t.Parallel()
+	h := start(t, inMemory(t))
+	p := h.partition("t")
+	put(t, p, records("old"))
+	h.noteGap(p)
+	p = h.partition("t")
+	const seen = 900e12 // behind a gap of v0.7.0
+	for position, want := range map[int64]bool{1: false, 60: false, seen: true, math.MaxInt64: false} {
+		if got := p.IsNearGapEnd(position); got != want {
+			t.Errorf("position %d widens the gap: %t", position, got)
+		}
+	}
+	testutil.Must(t, p.WidenGap(seen))
+	h.crash()
+	p = h.partition("t")
+	if first := putBehindGap(t, p, records("new")); first != seen+offsetgap.MinOffsets {
+		t.Errorf("the log goes on at %d", first)
+	}
+	expectFrom(t, p, seen, "new")
+	testutil.Must(t, p.WidenGap(2*seen))
+	if p.Reader().InRange(2 * seen) {
+		t.Error("a gap was widened after the log had passed it")
+	}
+	h.expectNoComplaint()
+}
+
+func TestGapFollowsTheRateOfTheLog(t *testing.T) {
+	t.Parallel()
+	const count, perSecond, ageSeconds = 2000, 100, 3600
+	lastMs := time.Now().UnixMilli() - ageSeconds*1000
+	for _, promoted := range []bool{false, true} {
+		h := start(t)
+		var batches [][]byte
+		for i := range int64(count) {
+			batches = append(batches, placed(i, 0, keyed(0, lastMs-(count-i)*1000/perSecond, "a=b")))
+		}
+		p := h.newCopy()
+		copyIn(t, p, batches...)
+		if promoted {
+			testutil.Must(t, p.Mirrored().ForcePromotion())
+		} else {
+			testutil.Must(t, p.Mirrored().Promote())
+			h.noteGap(p)
+			p = h.partition("t")
+		}
+		const want = 1e6 + 8*perSecond*ageSeconds + 600_000
+		if got := p.Gaps().ResumeAt() - count; got < want || got > want*2 {
+			t.Errorf("promoted: %t; the gap has %d offsets, want about %d", promoted, got, int64(want))
 		}
 	}
 }
@@ -185,7 +241,7 @@ func TestCompactionAcrossGaps(t *testing.T) {
 	h := start(t, inMemory(t))
 	p := h.partition("t", compacted)
 	put(t, p, keyed(0, 1000, "a=1", "b=1"))
-	for _, record := range []string{"a=2", "a=3"} { // a segment can span the second gap
+	for _, record := range []string{"a=2", "a=3"} {
 		h.noteGap(p)
 		p = h.partition("t", compacted)
 		putBehindGap(t, p, keyed(0, 1000, record))
@@ -193,6 +249,9 @@ func TestCompactionAcrossGaps(t *testing.T) {
 	testutil.Must(t, roll(p, 1000))
 	put(t, p, keyed(0, 1000, "c=4"))
 	compactNow(t, p)
+	if got := len(p.Segments().All); got != 4 {
+		t.Errorf("%d segments, want one on each side of each gap and the active one", got)
+	}
 	for _, reopen := range []func(){func() {}, h.crash, h.restart} {
 		reopen()
 		expect(t, h.partition("t", compacted), "1", "3", "4")

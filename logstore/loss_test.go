@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"kaas/codec/batch"
+	"kaas/codec/offsetgap"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
 	"kaas/logstore/partition"
-	"kaas/logstore/recovery"
 )
 
 // batchesOf reads the batches from an offset to the end of the log.
@@ -239,7 +239,7 @@ func TestLostRecordsAreReported(t *testing.T) {
 				// Only a clean stop tells how many records a lost end had, and only within the directory.
 				gap := name == "directory" || after != stop && (name == "last segment" || name == "all files")
 				r := put(t, h.partition("t", fiveToASegment), records("next"))
-				if gap != recovery.EndsGap(r.BaseOffset) || !gap && r.BaseOffset != lossRecords {
+				if gap != (r.BaseOffset >= lossRecords+offsetgap.MinOffsets) || !gap && r.BaseOffset != lossRecords {
 					t.Errorf("the next record has offset %d", r.BaseOffset)
 				}
 			})

@@ -156,10 +156,14 @@ func (s *Store) noteMissing(d *logDir, st *volume.State, present map[checkpoint.
 // createLog makes the directory of a partition that no log directory lists. One that was given up may
 // have had it, and nothing says how far it got there.
 func (s *Store) createLog(d *logDir, p *Partition) error {
-	if s.known.MayBeLost(p.Key(), p.TopicID) {
-		return d.opener.Recreate(&p.Log, volume.Listed{})
+	if !s.known.MayBeLost(p.Key(), p.TopicID) {
+		return d.opener.Create(&p.Log)
 	}
-	return d.opener.Create(&p.Log)
+	formatted, err := s.fs.Stat(filepath.Join(s.known.Home(), checkpoint.MetaName))
+	if err != nil {
+		return err
+	}
+	return d.opener.Recreate(&p.Log, volume.Listed{}, recovery.AssumedEnd(s.nowMs()-formatted.ModifiedMs))
 }
 
 // recreateMissing creates a partition again that a log directory lists and no longer holds. Its log is
@@ -182,7 +186,7 @@ func (s *Store) recreateMissing(key checkpoint.Key, topicID [16]byte, c Config) 
 	p := s.newPartition(d, key, filepath.Join(d.path, layout.PartitionDir(key.Topic, key.Partition)))
 	p.TopicID = topicID
 	p.SetConfig(c)
-	if err := d.opener.Recreate(&p.Log, was); err != nil {
+	if err := d.opener.Recreate(&p.Log, was, 0); err != nil {
 		return nil, p.Wrap(partition.StorageError(err))
 	}
 	s.mu.Lock()

@@ -57,7 +57,7 @@ func TestCopyWithoutItsDirectoryStops(t *testing.T) {
 	}
 	record := &kgo.Record{Topic: "t"}
 	must(t, p.copy.client.ProduceSync(t.Context(), record).FirstErr())
-	if record.Offset < 1<<40 { // the lost directory may have been promoted, and written to
+	if record.Offset < 1_000_000 { // the lost directory may have been promoted, and written to
 		t.Errorf("a new record has the offset %d", record.Offset)
 	}
 }

@@ -2,7 +2,12 @@ package mirror_test
 
 import (
 	"path/filepath"
+	"slices"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec/offsetgap"
 	"kaas/internal/testkit/testutil"
@@ -53,6 +58,50 @@ func TestPlannedPromotionKeepsAGapThatTheSourceHasNotPassed(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A consumer widens the gap after the copy has entered it. The wider one has the size of v0.7.0's.
+func TestCopyHasTheGapsOfItsSource(t *testing.T) {
+	p := newPair(t)
+	seen := map[string]int64{"narrow": 2, "widened": 5e6, "wide": 900e12}
+	for topic := range seen {
+		p.source.create(topic, 1)
+		p.source.produce(topic, 0, "a", "b")
+	}
+	must(t, p.source.Close())
+	p.restoreSource()
+	p.resumeSource()
+	p.startCopy()
+	gapsIn := func(dir, topic string) offsetgap.List {
+		gaps, err := recovery.ReadGaps(vfs.OS, filepath.Join(dir, topic+"-0"))
+		must(t, err)
+		return gaps.List()
+	}
+	for topic, offset := range seen {
+		testutil.Await(t, "the gap at the copy", func() bool { return gapsIn(p.copy.dir, topic) != nil })
+		p.source.fetchOnce(topic, offset)
+		p.source.produce(topic, 0, "behind the gap")
+		end := p.source.listOffset(topic, 0, -1).Offset
+		testutil.Await(t, "the copy", func() bool { return p.copy.listOffset(topic, 0, -1).Offset == end })
+		want := offsetgap.List{{From: 2, To: end - 1}}
+		if got := gapsIn(p.copy.dir, topic); !slices.Equal(got, want) || end < offset+offsetgap.MinOffsets {
+			t.Errorf("%s: a consumer was at %d, and the copy has the gaps %v, want %v", topic, offset, got, want)
+		}
+	}
+}
+
+func (b *broker) fetchOnce(topic string, offset int64) {
+	at := kmsg.NewFetchRequestTopicPartition()
+	at.FetchOffset = offset
+	topics, err := kadm.NewClient(b.client).ListTopics(b.t.Context(), topic)
+	must(b.t, err)
+	request := kmsg.NewPtrFetchRequest()
+	request.Topics = []kmsg.FetchRequestTopic{
+		{Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{at}},
+	}
+	response, err := request.RequestWith(b.t.Context(), b.client.SeedBrokers()[0])
+	must(b.t, err)
+	must(b.t, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
 }
 
 func TestGapReachesTheEndOfAChain(t *testing.T) {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -70,15 +71,31 @@ func (f *fetcher) findLogStarts(ctx context.Context, positions []*position, on c
 
 // knowsStart is false on a new connection, because the source finds its losses when it starts. While
 // records are kept it expires, because a DeleteRecords for them need not move the log start. Records
-// that a response lacks may have been lost since. A new leader epoch may come with a gap.
+// that a response lacks may have been lost since. A new leader epoch may come with a gap. Consumers
+// may widen that until the source has passed it.
 func (f *fetcher) knowsStart(at *position, on connection) bool {
 	if !at.hasNoRecords() && at.findCompaction().missing {
 		return false
 	}
 	k := at.progress()
-	return k.start != nil && k.start.offset == at.got.LogStartOffset && k.start.askedOn == on &&
+	if k.start == nil {
+		return false
+	}
+	beforeGap := at.log.Gaps().ResumeAt() > at.end
+	if beforeGap && len(at.got.RecordBatches) > 0 {
+		return false
+	}
+	return k.start.offset == at.got.LogStartOffset && k.start.askedOn == on &&
 		k.start.epoch == at.leaderEpoch &&
-		(k.kept == "" || time.Since(k.start.askedAt) < f.syncInterval)
+		(k.kept == "" && !beforeGap || time.Since(k.start.askedAt) < f.syncInterval)
+}
+
+// sourceGaps returns the newest list of the offsets that the source has left unused after losses.
+func (at *position) sourceGaps() offsetgap.List {
+	if start := cmp.Or(at.start, at.progress().start); start != nil {
+		return start.gaps
+	}
+	return nil
 }
 
 // acceptStart decides how far the copy follows position.start. Caller: work.

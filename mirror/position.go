@@ -178,16 +178,17 @@ func (at *position) appendBatches() trouble {
 	if err := at.acceptStart(); err != nil {
 		return waiting("%v", err)
 	}
-	err := at.log.Mirrored().Append(at.end, got.RecordBatches)
+	gaps := at.sourceGaps()
+	err := at.log.Mirrored().Append(at.end, got.RecordBatches, gaps...)
 	if err == nil && len(got.RecordBatches) == 0 && got.HighWatermark == at.offset {
-		err = at.log.Mirrored().FillSkipped()
+		err = at.log.Mirrored().FillSkipped(gaps...)
 	}
 	if err == nil {
 		err = at.noteLostBeforeCopied()
 	}
 	// Before fetched, on which a planned promotion waits.
-	if start := at.progress().start; err == nil && start != nil {
-		err = at.log.Mirrored().AdoptGap(start.gaps)
+	if err == nil {
+		err = at.log.Mirrored().AdoptGap(gaps)
 	}
 	switch {
 	case errors.Is(err, logstore.ErrCopyOverlaps):

@@ -15,7 +15,6 @@ import (
 	"kaas/codec/batch"
 	"kaas/logstore"
 	"kaas/logstore/checkpoint"
-	"kaas/logstore/recovery"
 )
 
 // The source keeps a tombstone or a marker for delete.retention.ms after it was written, which was
@@ -119,13 +118,13 @@ func (at *position) hasNoRecords() bool {
 
 func (at *position) findCompaction() (c compaction) {
 	defer at.haltOnPanic()
-	next := at.end
+	next, gaps := at.end, at.sourceGaps()
 	for rest := at.got.RecordBatches; ; {
 		v, after, err := batch.Next(rest)
 		if err != nil { // the end, or something that the append reports
 			return c
 		}
-		if recovery.EndsGap(v.BaseOffset()) { // the source has given no record the offsets before it
+		if gaps.EndsAt(v.BaseOffset()) { // the source has given no record the offsets before it
 			next = v.BaseOffset()
 		}
 		if gap := v.BaseOffset() - next; gap > 0 || lacksRecords(v) {

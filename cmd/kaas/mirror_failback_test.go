@@ -91,7 +91,7 @@ func TestFailoverAndFailback(t *testing.T) {
 	second.run("produce orders")
 	offsets := strings.Fields(second.run("consume orders --from-beginning --exit --print offset,value"))
 	resumed, err := strconv.ParseInt(offsets[4], 10, 64)
-	if err != nil || resumed < 1<<40 {
+	if err != nil || resumed < 1_000_000 {
 		t.Fatalf("the forced promotion has left no gap: %q", offsets)
 	}
 

@@ -13,17 +13,22 @@ import (
 // which the response has it.
 const Tag = 0x6b62
 
-// FirstEnd is the lowest offset at which the gap of a loss ends.
-const FirstEnd = 1 << 48
+// MinOffsets is the least size of the gap of a loss.
+const MinOffsets = 1_000_000
 
 // MayFollow reports whether an offset is large enough to lie behind the gap of a loss.
-func MayFollow(offset int64) bool { return offset >= FirstEnd }
+func MayFollow(offset int64) bool { return offset >= MinOffsets }
 
 // Range is the offsets [From, To).
 type Range struct{ From, To int64 }
 
 // List is the gaps of a partition, in ascending order.
 type List []Range
+
+// EndsAt reports whether a gap ends at an offset.
+func (l List) EndsAt(offset int64) bool {
+	return slices.ContainsFunc(l, func(r Range) bool { return r.To == offset })
+}
 
 // Count returns how many of the offsets [from, to) are in gaps.
 func (l List) Count(from, to int64) (count int64) {

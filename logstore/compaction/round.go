@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"kaas/codec/offsetgap"
 	"kaas/internal/contain"
 	"kaas/internal/vfs"
 	"kaas/logstore/index"
@@ -61,7 +62,7 @@ func (c *Compactor) Round(ctx context.Context, j *Job, plan Plan) (err error) {
 		return err
 	}
 
-	groups, err := groupBelow(held, end, config, l.Env.Memory.MaxAborted())
+	groups, err := groupBelow(held, end, config, l.Gaps().List(), l.Env.Memory.MaxAborted())
 	if err != nil {
 		return err
 	}
@@ -109,8 +110,8 @@ func holdCleanable(l *partition.Log, plan Plan) (held []*segment.Segment, dirtyA
 
 // groupBelow divides the segments below end into groups that become one segment each, as Kafka's
 // Cleaner.groupSegmentsBySize does. It also bounds the aborted transactions of a group, which are in
-// memory together.
-func groupBelow(held []*segment.Segment, end int64, c *partition.Config,
+// memory together. No group spans a gap, because a backup may keep lost segments in it.
+func groupBelow(held []*segment.Segment, end int64, c *partition.Config, gaps offsetgap.List,
 	maxAborted int64) (groups [][]*segment.Segment, err error) {
 	maxIndexBytes := int64(max(c.SegmentIndexBytes, 16))
 	var baseOffset, sizeBytes, indexBytes, abortedCount int64 // of the last group
@@ -126,7 +127,7 @@ func groupBelow(held []*segment.Segment, end int64, c *partition.Config,
 			indexBytes+g.Index.SizeBytes() <= maxIndexBytes &&
 			abortedCount+int64(len(aborted)) <= maxAborted &&
 			g.EndOffset.Load()-1-baseOffset <= math.MaxInt32
-		if len(groups) == 0 || !fits {
+		if len(groups) == 0 || !fits || gaps.EndsAt(g.BaseOffset) {
 			groups = append(groups, nil)
 			baseOffset, sizeBytes, indexBytes, abortedCount = g.BaseOffset, 0, 0, 0
 		}

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"kaas/codec/batch"
+	"kaas/codec/offsetgap"
 	"kaas/logstore/partition"
 	"kaas/logstore/recovery"
 )
@@ -21,10 +22,11 @@ const copiedRunBytes = 1 << 20
 //
 // It checks each batch's CRC and the order, and applies producer state. The source has enforced
 // the rules for sizes, timestamps and sequences, and nothing is decompressed. Recovery and doctor
-// take a gap in a segment for damage, so gaps are filled with batches without records.
+// take a gap in a segment for damage, so gaps are filled with batches without records. Those
+// that the source has left after a loss, which are sourceGaps, stay gaps.
 //
 // After an error, the batches before the one that caused it stay. It may raise LeaderEpoch.
-func (c rules) Append(end int64, records []byte) error {
+func (c rules) Append(end int64, records []byte, sourceGaps ...offsetgap.Range) error {
 	for {
 		first, rest, err := nextCopied(records)
 		if first == nil {
@@ -36,7 +38,7 @@ func (c rules) Append(end int64, records []byte) error {
 					ErrOverlaps, first.BaseOffset(), first.LastOffset()))
 			}
 			// A source that is kaas may have made a longer gap out of one that the copy ends in.
-			if err := c.fillGap(end, first.LastOffset()+1, first); err != nil {
+			if err := c.fillGap(end, first.LastOffset()+1, first, sourceGaps); err != nil {
 				return err
 			}
 			end, records = max(end, first.LastOffset()+1), rest
@@ -45,7 +47,7 @@ func (c rules) Append(end int64, records []byte) error {
 		if err := c.KeepEpochAbove(first.PartitionLeaderEpoch()); err != nil {
 			return err
 		}
-		if err := c.fillGap(end, first.BaseOffset(), first); err != nil {
+		if err := c.fillGap(end, first.BaseOffset(), first, sourceGaps); err != nil {
 			return err
 		}
 		run := c.nextRun(first, records)
@@ -111,16 +113,16 @@ func (c rules) nextRun(first batch.View, records []byte) partition.Checked {
 // fillGap appends a batch without records for the offsets [from, to). It gets the epoch of the
 // batch behind it, and a timestamp just below its own: segments then roll and expire as they
 // would without it, and no search for the largest timestamp ends at one.
-func (c rules) fillGap(from, to int64, next batch.View) error {
-	return c.fill(from, to, next.PartitionLeaderEpoch(), max(next.MaxTimestamp()-1, 0))
+func (c rules) fillGap(from, to int64, next batch.View, sourceGaps offsetgap.List) error {
+	return c.fill(from, to, next.PartitionLeaderEpoch(), max(next.MaxTimestamp()-1, 0), sourceGaps)
 }
 
 // fill makes a gap of the offsets if they are one at the source, or more than a segment can span.
-func (c rules) fill(from, to int64, epoch int32, timestampMs int64) error {
+func (c rules) fill(from, to int64, epoch int32, timestampMs int64, sourceGaps offsetgap.List) error {
 	if from >= to {
 		return nil
 	}
-	if to-from > math.MaxInt32 || to-from > 1 && recovery.EndsGap(to) {
+	if to-from > math.MaxInt32 || to-from > 1 && sourceGaps.EndsAt(to) {
 		return c.log.CopyGap(from, to, epoch, timestampMs)
 	}
 	filler := batch.View(recovery.EmptyBatch(from, to, epoch))
@@ -129,10 +131,10 @@ func (c rules) fill(from, to int64, epoch int32, timestampMs int64) error {
 }
 
 // fillSkipped moves the log end from end to the offset of skipped.
-func (c rules) fillSkipped(end int64, epoch int32) error {
+func (c rules) fillSkipped(end int64, epoch int32, sourceGaps ...offsetgap.Range) error {
 	m := c.log.Mirror().File
 	if !m.Following() {
 		return c.log.Wrap(partition.ErrNotFollowing)
 	}
-	return c.fill(end, m.SkippedTo, epoch, 0)
+	return c.fill(end, m.SkippedTo, epoch, 0, sourceGaps)
 }

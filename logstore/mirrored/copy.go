@@ -2,6 +2,7 @@ package mirrored
 
 import (
 	"kaas/codec/batch"
+	"kaas/codec/offsetgap"
 	"kaas/internal/contain"
 	"kaas/internal/vfs"
 	"kaas/logstore/checkpoint"
@@ -138,8 +139,8 @@ func (c Copy) forgetProducers(end int64) error {
 }
 
 // FillSkipped moves the log end to the offset of SkipTo, for a source that has no record there yet.
-func (c Copy) FillSkipped() error {
-	return c.fillSkipped(c.log.LogEndOffset(), max(c.RecordEpoch(), 0))
+func (c Copy) FillSkipped(sourceGaps ...offsetgap.Range) error {
+	return c.fillSkipped(c.log.LogEndOffset(), max(c.RecordEpoch(), 0), sourceGaps...)
 }
 
 // storePhase stores a file with a new phase. After an error only a recovery can tell which phase

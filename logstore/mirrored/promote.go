@@ -29,7 +29,7 @@ func (c Copy) placeGap() error {
 	if !l.Mirror().Following() {
 		return nil
 	}
-	return edit.StoreGaps(l.Gaps().Placed(l.LogStartOffset(), l.LogEndOffset(), l.Env.NowMs()))
+	return edit.PlaceGap()
 }
 
 // AdoptGap enters the last gap of the source if the copy ends in it. No batch shows that gap until

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"kaas/codec/batch"
+	"kaas/codec/offsetgap"
 	"kaas/logstore/recovery"
 	"kaas/logstore/segment"
 )
@@ -27,16 +28,85 @@ func (l *Log) setGaps(gaps recovery.Gaps) {
 // StoreGaps durably replaces kaas-gaps, and puts it in force.
 func (e Edit) StoreGaps(gaps recovery.Gaps) error {
 	l := e.log
+	if err := l.writeGaps(gaps); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.setGaps(gaps)
+	return nil
+}
+
+func (l *Log) writeGaps(gaps recovery.Gaps) error {
 	if err := gaps.Write(l.Env.FS, l.Path()); err != nil {
 		return l.Wrap(StorageError(err))
 	}
 	if err := l.Env.Fence.Confirm(); err != nil {
 		return l.Wrap(err)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.setGaps(gaps)
 	return nil
+}
+
+// PlaceGap makes new records follow a gap that exceeds what the log can have lost.
+func (e Edit) PlaceGap() error {
+	l := e.log
+	kept := recovery.KeptLog{FS: l.Env.FS, Dir: l.Path(), LogStart: l.LogStartOffset()}
+	l.mu.Lock()
+	kept.EndOffset = l.LogEndOffset()
+	for _, g := range l.Segments().All {
+		kept.Segments = append(kept.Segments, &recovery.Segment{
+			BaseOffset: g.BaseOffset, EndOffset: g.EndOffset.Load(), SizeBytes: g.SizeBytes.Load(),
+			Index: g.Index.Writable(), MaxTimestampMs: g.MaxTimestampMs,
+		})
+	}
+	l.mu.Unlock()
+	gaps, err := l.Gaps().Placed(kept, l.Env.NowMs())
+	if err != nil {
+		return l.Wrap(StorageError(err))
+	}
+	return e.StoreGaps(gaps)
+}
+
+// maxSeenOffset bounds the positions that widen a gap. It is far above the gaps of v0.7.0, and leaves
+// as many offsets again below 2^53, from where JavaScript cannot tell them apart.
+const maxSeenOffset = 1 << 52
+
+// IsNearGapEnd reports whether the log has yet to pass a gap, and a consumer's position is near or
+// beyond its end. It is cheap enough for every fetch.
+func (l *Log) IsNearGapEnd(position int64) bool {
+	gaps := l.gaps.Load()
+	if gaps == nil {
+		return false
+	}
+	resumeAt := gaps.ResumeAt()
+	return l.LogEndOffset() < resumeAt && resumeAt-offsetgap.MinOffsets/2 < position &&
+		position <= maxSeenOffset && !l.Mirror().Following()
+}
+
+// WidenGap durably moves the end of the gap well past a position for which IsNearGapEnd holds. The
+// consumer has read lost records up to there, and more may have followed them. It blocks.
+func (l *Log) WidenGap(position int64) error {
+	edit, err := l.BeginEdit()
+	if err != nil {
+		return err
+	}
+	defer edit.End()
+	locked, err := edit.LockAppends() // no record may take the old end once the file has the new one
+	if err != nil {
+		return err
+	}
+	defer locked.Unlock()
+	if !l.IsNearGapEnd(position) {
+		return nil
+	}
+	if locked.Paused() {
+		return l.Wrap(errPaused)
+	}
+	gaps := l.Gaps().With(l.LogStartOffset(), l.LogEndOffset(), position+offsetgap.MinOffsets)
+	// Also if the write fails: a recovery takes a gap that the file lacks for lost records, which is
+	// better than an offset that is used twice.
+	l.setGaps(gaps) // +checklocksignore: locked stands for the append lock
+	return l.writeGaps(gaps)
 }
 
 // opensGap reports whether the log end has yet to pass a gap for this append. Markers stay before

@@ -19,28 +19,15 @@ import (
 // names a second record, it goes on behind a gap:
 //
 //  1. Whoever finds or causes the loss calls NoteGap.
-//  2. The next recovery places the gap, from the log end to an offset that it takes from the clock,
-//     and raises the leader epoch. The log end stays, so an idle partition shows no lag.
-//  3. The first append of records begins a segment at the end of the gap.
+//  2. The next recovery places the gap, from the log end past what can have been lost, and raises
+//     the leader epoch. The log end stays, so an idle partition shows no lag.
+//  3. A consumer that shows a higher offset meanwhile widens the gap.
+//  4. The first append of records begins a segment at the end of the gap.
 //
 // docs/dev/formats/gaps.md has the format.
 
 // GapsName is the file of a partition that has gaps.
 const GapsName = "kaas-gaps"
-
-const (
-	// gapOffsetsPerMs is how fast the ends of gaps advance. A partition that takes fewer records,
-	// on average since its last gap, stays below the next one. Offsets reach 2^53, from where
-	// JavaScript cannot tell them apart, in 2089.
-	gapOffsetsPerMs = 1 << 12
-	// The ends of gaps lie between these two, whatever the clock says.
-	firstGapEnd = offsetgap.FirstEnd
-	lastGapEnd  = 1<<53 - 1<<48
-	// blindGapOffsets is the least size of a gap in a log that is ahead of the clock.
-	blindGapOffsets = 1 << 40
-)
-
-var gapClockStartMs = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 
 // Gaps is the content of kaas-gaps. Its methods do not change it.
 type Gaps struct {
@@ -53,24 +40,15 @@ type Gaps struct {
 	Ranges []Range
 }
 
-// EndsGap reports whether a gap may end at an offset. It lets a mirror tell one from compaction.
-func EndsGap(offset int64) bool { return offset >= firstGapEnd && offset%gapOffsetsPerMs == 0 }
-
-// gapEnd goes by the clock, so that it is also above what any other copy of the log has reached,
-// such as an earlier restore of the same backup.
-func gapEnd(logEnd, nowMs int64) int64 {
-	byClock := max(min(nowMs-gapClockStartMs, lastGapEnd/gapOffsetsPerMs), 0) * gapOffsetsPerMs
-	if byClock > max(logEnd, firstGapEnd) && byClock < lastGapEnd {
-		return byClock
+// Placed returns the gaps with one that begins at the log end and exceeds the loss. The lost records
+// began at the end of a gap that the log has not passed, if there is one.
+func (g Gaps) Placed(log KeptLog, nowMs int64) (Gaps, error) {
+	size, err := log.gapOffsets(g.List(), nowMs)
+	if err != nil {
+		return g, err
 	}
-	above := max(logEnd, firstGapEnd) / gapOffsetsPerMs * gapOffsetsPerMs
-	return above + blindGapOffsets + max(nowMs, 0)%(blindGapOffsets/gapOffsetsPerMs)*gapOffsetsPerMs
-}
-
-// Placed returns the gaps with one that begins at the log end and exceeds any loss.
-func (g Gaps) Placed(logStart, logEnd, nowMs int64) Gaps {
 	g.Due = false
-	return g.With(logStart, logEnd, max(gapEnd(logEnd, nowMs), g.ResumeAt()))
+	return g.With(log.LogStart, log.EndOffset, max(log.EndOffset, g.ResumeAt())+size), nil
 }
 
 // With returns the gaps with one from the log end to an offset. It replaces a gap that the log has
@@ -211,10 +189,22 @@ func NoteGap(fsys vfs.FS, dir, topic string) error {
 	return g.Write(fsys, dir)
 }
 
+// StartGapAbove makes the gap that is due in an empty log count its size from an offset.
+func StartGapAbove(fsys vfs.FS, dir string, offset int64) error {
+	g, err := ReadGaps(fsys, dir)
+	if err != nil || !g.Due {
+		return err
+	}
+	return g.With(0, 0, offset).Write(fsys, dir)
+}
+
 var coordinatorTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
 
 // firstClockEpoch is the leader epoch of March 2022. Only checkpoint.SkippedEpoch gets that high.
 const firstClockEpoch = 1 << 26
+
+// firstClockOffset is the lowest end of a gap that v0.7.0 has placed.
+const firstClockOffset = 1 << 48
 
 // placeGap places a gap that is due, once the log's end and its epochs are known. A copy of another
 // cluster's partition gives out no offsets, so its gap waits for the promotion.
@@ -235,7 +225,13 @@ func (l *draft) placeGap(nowMs int64) error {
 		if l.Mirror != nil {
 			known = max(known, l.Mirror.ServingEpoch)
 		}
-		gaps = gaps.Placed(l.LogStart, l.EndOffset, nowMs)
+		kept := KeptLog{
+			FS: l.dir.fs, Dir: l.dir.path, Segments: l.Segments, LogStart: l.LogStart, EndOffset: l.EndOffset,
+		}
+		gaps, err := gaps.Placed(kept, nowMs)
+		if err != nil {
+			return err
+		}
 		gaps.LeaderEpoch = checkpoint.SkippedEpoch(known, time.UnixMilli(nowMs))
 		if err := gaps.Write(l.dir.fs, l.dir.path); err != nil {
 			return err
@@ -244,8 +240,8 @@ func (l *draft) placeGap(nowMs int64) error {
 			"endOffset", l.EndOffset, "nextOffset", gaps.ResumeAt(), "leaderEpoch", gaps.LeaderEpoch)
 		l.Gaps = gaps
 	}
-	if gaps.LeaderEpoch > 0 {
-		l.Epochs.Assign(gaps.LeaderEpoch, l.EndOffset)
+	if l.Gaps.LeaderEpoch > 0 {
+		l.Epochs.Assign(l.Gaps.LeaderEpoch, l.EndOffset)
 	}
 	return nil
 }
@@ -259,7 +255,9 @@ func (l *draft) lacksGap() bool {
 		return false
 	}
 	before := int32(firstClockEpoch - 1)
-	if offsetgap.MayFollow(l.EndOffset) { // its batches have the epoch of an earlier gap
+	// Without the file, an earlier gap shows as a loss or by its size. The batches behind it have
+	// its epoch.
+	if l.dir.stats.Losses > 0 || l.EndOffset >= firstClockOffset {
 		before = latest - 1
 	}
 	_, raisedAt := l.Epochs.EndOffset(before, l.EndOffset)

@@ -57,7 +57,9 @@ func (o *Opener) createFiles(l *partition.Log, first *segment.Segment) error {
 
 // Recreate replaces a directory that the log directory lists and no longer holds. The new log is
 // empty, ends at the last offset that is known to have been acknowledged, and goes on behind a gap.
-func (o *Opener) Recreate(l *partition.Log, was volume.Listed) error {
+//
+// unknownEnd is 0, or the offset that an unlisted log is assumed to have reached.
+func (o *Opener) Recreate(l *partition.Log, was volume.Listed, unknownEnd int64) error {
 	if err := o.NoteLost(l, l.TopicID, was.LogStart, was.EndOffset); err != nil {
 		return err
 	}
@@ -69,13 +71,13 @@ func (o *Opener) Recreate(l *partition.Log, was volume.Listed) error {
 	if err != nil {
 		return err
 	}
-	if err := o.openEmpty(l, was); err != nil {
+	if err := o.openEmpty(l, was, unknownEnd); err != nil {
 		return errors.Join(err, o.Env.FS.RemoveAll(l.Path())) // nothing was served from it
 	}
 	return nil
 }
 
-func (o *Opener) openEmpty(l *partition.Log, was volume.Listed) error {
+func (o *Opener) openEmpty(l *partition.Log, was volume.Listed, unknownEnd int64) error {
 	fsys, dir := o.Env.FS, l.Path()
 	if was.EndOffset > 0 && l.Config().MirrorFollowing { // without the file it would pass for a local log
 		stopped := checkpoint.Mirror{
@@ -99,6 +101,11 @@ func (o *Opener) openEmpty(l *partition.Log, was volume.Listed) error {
 	}
 	if err := recovery.NoteGap(fsys, dir, l.Topic); err != nil {
 		return err
+	}
+	if unknownEnd > 0 {
+		if err := recovery.StartGapAbove(fsys, dir, unknownEnd); err != nil {
+			return err
+		}
 	}
 	first := layout.SegmentFile(dir, was.EndOffset, layout.LogSuffix)
 	if err := vfs.WriteFileAtomic(fsys, first, dir, nil); err != nil {

@@ -39,14 +39,20 @@ func (s *Session) gapsOf(ctx context.Context, ends places) (map[topicPartition]o
 			if refused := kerr.ErrorForCode(p.ErrorCode); refused != nil {
 				err = errors.Join(err, partitionFailure(t.Topic, p.Partition, refused))
 			}
-			p.UnknownTags.Each(func(tag uint32, content []byte) {
-				if tag == offsetgap.Tag {
-					found, decodeErr := offsetgap.Decode(content)
-					gaps[topicPartition{t.Topic, p.Partition}], err = found, errors.Join(err, decodeErr)
-				}
-			})
+			found, decodeErr := GapsIn(&p)
+			gaps[topicPartition{t.Topic, p.Partition}], err = found, errors.Join(err, decodeErr)
 		}
 	}
+	return gaps, err
+}
+
+// GapsIn returns the gaps in the answer for a partition that was asked with offsetgap.Tag.
+func GapsIn(p *kmsg.ListOffsetsResponseTopicPartition) (gaps offsetgap.List, err error) {
+	p.UnknownTags.Each(func(tag uint32, content []byte) {
+		if tag == offsetgap.Tag {
+			gaps, err = offsetgap.Decode(content)
+		}
+	})
 	return gaps, err
 }
 

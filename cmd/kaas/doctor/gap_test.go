@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"kaas/codec/offsetgap"
 	"kaas/internal/testkit/testutil"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
@@ -22,7 +23,7 @@ func TestRepairBesideAGap(t *testing.T) {
 	want, from := wholeLog(t, original), backupOf(t, original)
 	behind := slices.IndexFunc(files(t, original, "t-0/*.log"), func(name string) bool {
 		base, _, _ := layout.ParseSegmentFile(filepath.Base(name))
-		return recovery.EndsGap(base)
+		return offsetgap.MayFollow(base)
 	})
 	restores := func(what, dir string) {
 		t.Helper()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/cmd/kaas/cli"
+	"kaas/codec/offsetgap"
 )
 
 // extent says which records of each partition a loss takes. Without one of the first four fields, as
@@ -53,16 +54,19 @@ type survey struct {
 	partitions map[string][]int32
 	offsets    map[lookup]map[int32]int64
 	sizes      map[partition]int64 // on the volume
+	gaps       map[partition]offsetgap.List
 }
 
 // Estimate sets Records and Bytes of the losses that Find has returned, where the caller may see them.
 //
 // The figures are what the new limit no longer protects. Retention deletes whole segments, so some of
-// it can stay longer. Records are counted by offsets, and each is taken to have the average size.
+// it can stay longer. Records are counted by offsets without gaps, and each is taken to have the
+// average size.
 func Estimate(ctx context.Context, s *cli.Session, losses []Loss) error {
 	v := &survey{
 		client: s.Client(), nowMs: time.Now().UnixMilli(), partitions: map[string][]int32{},
 		offsets: map[lookup]map[int32]int64{}, sizes: map[partition]int64{},
+		gaps: map[partition]offsetgap.List{},
 	}
 	wanted := map[string][]int64{}
 	for _, loss := range losses {
@@ -139,6 +143,9 @@ func (v *survey) listOffsets(ctx context.Context, wanted map[string][]int64) err
 			for _, id := range ids {
 				p := kmsg.NewListOffsetsRequestTopicPartition()
 				p.Partition, p.Timestamp = id, wanted[topic][round]
+				if p.Timestamp == latest {
+					p.UnknownTags.Set(offsetgap.Tag, nil)
+				}
 				t.Partitions = append(t.Partitions, p)
 			}
 			request.Topics = append(request.Topics, t)
@@ -149,8 +156,13 @@ func (v *survey) listOffsets(ctx context.Context, wanted map[string][]int64) err
 		err := v.send(ctx, request, func(response kmsg.Response) {
 			for _, t := range response.(*kmsg.ListOffsetsResponse).Topics {
 				for _, p := range t.Partitions {
-					if p.ErrorCode == 0 && round < len(wanted[t.Topic]) {
-						v.offsets[lookup{t.Topic, wanted[t.Topic][round]}][p.Partition] = p.Offset
+					gaps, err := cli.GapsIn(&p)
+					if p.ErrorCode != 0 || err != nil || round >= len(wanted[t.Topic]) {
+						continue // the figures stay unknown
+					}
+					v.offsets[lookup{t.Topic, wanted[t.Topic][round]}][p.Partition] = p.Offset
+					if gaps != nil {
+						v.gaps[partition{t.Topic, p.Partition}] = gaps
 					}
 				}
 			}
@@ -233,18 +245,19 @@ func (v *survey) measure(p partition, e extent) (records, bytes *int64) {
 	if !known {
 		return nil, nil
 	}
-	count := max(firstKept-start, 0)
+	between := func(from, to int64) int64 { return max(to-from, 0) - v.gaps[p].Count(from, to) }
+	count, localCount := between(start, firstKept), between(localStart, end)
 	size, sized := v.sizes[p]
 	switch {
 	case count == 0:
 		return new(int64), new(int64)
-	case (!sized || size == 0 || end <= localStart) && e.maxBytes != nil:
+	case (!sized || size == 0 || localCount == 0) && e.maxBytes != nil:
 		return nil, nil
-	case !sized || size == 0 || end <= localStart:
+	case !sized || size == 0 || localCount == 0:
 		return &count, nil
 	}
 	// The brokers report only the bytes on the volume, so those in the bucket are extrapolated.
-	lostBytes := float64(size) * (float64(count) / float64(end-localStart))
+	lostBytes := float64(size) * (float64(count) / float64(localCount))
 	if e.maxBytes != nil {
 		surplus := max(lostBytes-float64(*e.maxBytes), 0)
 		count, lostBytes = int64(float64(count)*surplus/lostBytes), surplus
