@@ -20,6 +20,10 @@ const (
 	scannedConstants = 3
 )
 
+// rehashedTokens is the largest value of a record whose hash is not kept in run.hashes. Without those,
+// uniqueItems in a recursive schema would hash a value again for each level above it.
+const rehashedTokens = 64
+
 // seed is random, so that no client can choose values whose hashes collide.
 var seed = maphash.MakeSeed()
 
@@ -103,6 +107,12 @@ func (r *run) hash(t *jsontree.Tape, at int) uint64 {
 	if !r.spend(1) {
 		return 0
 	}
+	keeps := t == &r.tape && t.Next(at)-at > rehashedTokens
+	if keeps {
+		if sum, known := r.hashes[at]; known {
+			return sum
+		}
+	}
 	kind := t.Kind(at)
 	sum := uint64(kind)
 	switch kind {
@@ -122,6 +132,13 @@ func (r *run) hash(t *jsontree.Tape, at int) uint64 {
 		text := t.Text(at)
 		r.spend(len(text) / bytesPerStep)
 		sum += maphash.String(seed, text)
+	}
+	if keeps {
+		if r.hashes == nil || len(r.hashes) == memoEntries {
+			r.hashes = map[int]uint64{}
+		}
+		r.spend(memoSteps)
+		r.hashes[at] = sum
 	}
 	return sum
 }

@@ -83,6 +83,8 @@ func TestMismatchNamesFieldAndKeyword(t *testing.T) {
 		{`"not":{"pattern":"[\ud800-\udbff]"}`, `"😀\ufffd"`, `"\ud83d"`, `it fits a schema that it must not fit (not)`},
 		{`"type":"string","format":"email"`, `"a"`, `1`, `got number, want string (type)`},
 		{`"uniqueItems":true`, `[1,"1",[1],true,"true"]`, `[0,{"a":5,"b":1},{"b":1,"a":50e-1}]`, `items 1 and 2 are equal (uniqueItems)`},
+		{`"uniqueItems":true,"items":{"$ref":"#"}`, `[[0,[` + list(70, "@") + `]],[0,[` + list(71, "@") + `]]]`,
+			`[[0,[` + list(70, "@") + `]],[0,[` + list(70, "@.0") + `]]]`, `items 0 and 1 are equal (uniqueItems)`},
 		{`"items":[true],"additionalItems":false`, `[1]`, `[1,2]`, `field [1]: it is not allowed (additionalItems)`},
 		{`"contains":{"const":1}`, `[2,1]`, `[2]`, `the number of its matching items is 0, want at least 1 (contains)`},
 		{`"not":{"const":1}`, `2`, `1`, `it fits a schema that it must not fit (not)`},

@@ -70,6 +70,8 @@ func TestDemandingRecordsOfUsersPass(t *testing.T) {
 	for _, c := range []limitCase{
 		{name: "deepest", schema: `{"oneOf":[{"type":"null"},{"type":"array","items":` + child + `}]}`,
 			record: nested("[", "", "]", limits.RecordCheckDepth)},
+		{name: "unique at each level", schema: `{"uniqueItems":true,"items":` + child + `}`,
+			record: nested("[1,", "2", "]", limits.RecordCheckDepth)},
 		{name: "tree without a tag", record: nested(`{"left":`, `{"y":1}`, `,"y":1}`, 200),
 			schema: `{"oneOf":[{"properties":{"left":` + child + `},"required":["x"]},{"properties":{"left":` + child + `},"required":["y"]}]}`},
 		{name: "event types", schema: `{"items":{"oneOf":[` + list(1000, `{"properties":{"type":{"const":"e@"}}}`) + `]}}`,

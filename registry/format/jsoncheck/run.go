@@ -53,6 +53,7 @@ type run struct {
 
 	marks   []uint64
 	slots   []slot
+	hashes  map[int]uint64
 	matcher ecmaregex.Matcher
 }
 
@@ -88,6 +89,7 @@ func (r *run) finish(recordBytes int) {
 	r.failure = failure{}
 	r.sawCycle = false
 	r.memo = nil
+	r.hashes = nil
 	r.scope = nil
 	runs.Put(r)
 }
