@@ -320,6 +320,9 @@ func TestStartTellsADamagedJournalFromATornOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		half[bytes.Index(half, []byte(value))]++
+		if !damaged { // a torn block is never noted
+			emptyWitness(t, h.o.FS)
+		}
 		if err := vfs.WriteFileAtomic(h.o.FS, name, "/data", half); err != nil {
 			t.Fatal(err)
 		}

@@ -164,6 +164,7 @@ func TestJournalWithUnreachableBlocksIsReplaced(t *testing.T) {
 	succeed(t, err)
 	_, err = f.WriteAt(make([]byte, journal.Alignment), status.UsedBytes-2*journal.Alignment)
 	succeed(t, errors.Join(err, f.Close()))
+	emptyWitness(t, m)
 	h.open()
 	if h.s.dirs[0].Commits.Status().ID == status.ID {
 		t.Error("the journal was resumed")

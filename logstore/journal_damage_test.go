@@ -51,6 +51,25 @@ func cutFirstHalf(sizeBytes int64) func(dir string) error {
 	return func(dir string) error { return os.Truncate(filepath.Join(dir, journal.Names[0]), sizeBytes) }
 }
 
+// zeroFirstHalf overwrites the bytes from one position to another.
+func zeroFirstHalf(from, to int) func(dir string) error {
+	return func(dir string) error {
+		name := filepath.Join(dir, journal.Names[0])
+		content, err := os.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		clear(content[from:to])
+		return os.WriteFile(name, content, 0o644)
+	}
+}
+
+// emptyWitness leaves a journal whose newest blocks were not noted yet.
+func emptyWitness(t *testing.T, fsys vfs.FS) {
+	t.Helper()
+	succeed(t, vfs.WriteFileAtomic(fsys, "/data/"+vfs.MarkName, "/data", nil))
+}
+
 func expectJournalLoss(t *testing.T, err error, reason string) {
 	t.Helper()
 	if !errors.Is(err, journal.ErrLost) || !strings.Contains(err.Error(), reason) {
@@ -87,6 +106,13 @@ var journalLosses = map[string]struct {
 	"inside a header":   {cutFirstHalf(journal.Alignment + 10), "kaas-commit-0.journal is cut short"},
 	"inside an entry":   {cutFirstHalf(journal.Alignment + 60), "kaas-commit-0.journal is cut short"},
 	"inside of padding": {cutFirstHalf(journal.Alignment + 2000), "kaas-commit-0.journal is cut short"},
+
+	"zeros after the blocks":   {zeroFirstHalf(3*journal.Alignment, smallJournal), ""},
+	"zeros for all":            {zeroFirstHalf(0, smallJournal), "lacks blocks"},
+	"zeros for a middle block": {zeroFirstHalf(journal.Alignment, 2*journal.Alignment), "lacks blocks"},
+	"zeros for the last block": {zeroFirstHalf(2*journal.Alignment, smallJournal), "lacks blocks"},
+	"zeros in the last block":  {zeroFirstHalf(2*journal.Alignment+60, smallJournal), "lacks blocks"},
+	"zeros and the lock file":  {withoutLock(zeroFirstHalf(0, smallJournal)), "lacks blocks"},
 
 	"only the lock file":                 {withoutLock(removeHalves()), ""},
 	"both halves and the lock file":      {withoutLock(removeHalves(0, 1)), "journal is missing"},
@@ -179,7 +205,7 @@ func TestStartRefusesAnotherJournal(t *testing.T) {
 	putBackEarlier()
 	for range 2 {
 		_, err := Open(t.Context(), h.o)
-		expectJournalLoss(t, err, "kaas-commit-0.journal is from another directory or an earlier run")
+		expectJournalLoss(t, err, "an earlier run")
 	}
 	putBack()
 	h.open()

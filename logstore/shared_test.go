@@ -331,7 +331,9 @@ func TestRoundCostsTheSameForOneAndForManyPartitions(t *testing.T) {
 		for _, p := range all {
 			await(t, p, 1)
 		}
-		ops := v.take()
+		ops := slices.DeleteFunc(v.take(), func(op vfs.Op) bool { // this one waits for nothing
+			return op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, vfs.MarkName)
+		})
 		reads = h.s.counters.FenceReads.Load() - reads
 		if reads != 1 || len(ops) != 2 || ops[0].Kind != vfs.OpWrite || ops[1].Kind != vfs.OpDatasync || !strings.HasSuffix(ops[0].Name, ".journal") {
 			t.Errorf("%d partitions: %d reads of the fence and %+v", count, reads, ops)

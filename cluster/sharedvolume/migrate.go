@@ -169,23 +169,9 @@ func mark(mounts []mount, i int) error {
 }
 
 // moveLogDir moves a plain directory into its incarnation, or back. The lock file stays behind, so the mark
-// of a commit journal is moved by itself. Neither directory has it while the journal's files are apart.
+// of a commit journal is moved by itself.
 func moveLogDir(ctx context.Context, v Volume, from, to string, moves func(vfs.Entry) bool) error {
-	marked, err := journal.Marked(v.files.FS, from)
-	var id uint64
-	if err == nil && marked {
-		id, err = journal.MarkedID(v.files.FS, from)
-	}
-	if err == nil && marked {
-		err = journal.Unmark(v.files.FS, from)
-	}
-	if err != nil {
-		return err
-	}
-	if err := moveEntries(ctx, v, from, to, moves); err != nil || !marked {
-		return err
-	}
-	return journal.SetMark(v.files.FS, to, id)
+	return journal.MoveMark(v.files.FS, from, to, func() error { return moveEntries(ctx, v, from, to, moves) })
 }
 
 // movesIn reports whether an entry of a plain directory belongs to its incarnation. What kaas does not know stays.

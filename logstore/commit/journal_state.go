@@ -38,7 +38,9 @@ var errRemoved = errors.New("its files were removed while it was in use")
 // leavesLogsIntact reports whether a failed write of the journal says nothing about the logs, which
 // are then synced themselves. On a copy-on-write file system, overwriting the journal needs free
 // space, while the logs got theirs when they were appended to.
-func leavesLogsIntact(err error) bool { return errors.Is(err, errRemoved) || vfs.IsFull(err) }
+func leavesLogsIntact(err error) bool {
+	return errors.Is(err, errRemoved) || errors.Is(err, journal.ErrWitness) || vfs.IsFull(err)
+}
 
 // ready reports whether there is a journal, and otherwise starts the work that leads to one.
 //
@@ -80,12 +82,11 @@ func (v *Pipeline) createFiles() (*journal.Journal, error) {
 	if vfs.NetworkType(v.Dir) == "FUSE" {
 		fsys = cachedFS{fsys}
 	}
-	id := rand.Uint64() | 1
-	j, err := journal.Create(fsys, v.Dir, min(size, createdBytes), id)
+	j, err := journal.Create(fsys, v.Dir, min(size, createdBytes), rand.Uint64()|1)
 	if err != nil {
 		return nil, err
 	}
-	if err := journal.SetMark(v.FS, v.Dir, id); err != nil {
+	if err := j.Mark(); err != nil {
 		return nil, errors.Join(err, j.Remove())
 	}
 	if size <= createdBytes {

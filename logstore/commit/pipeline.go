@@ -71,6 +71,9 @@ type Pipeline struct {
 	// prepared says that the round's next block was made in its last turn, and is still valid.
 	// +checklocks:turn
 	prepared bool
+	// notedUntil is the time up to which noteBlock has used its intervals.
+	// +checklocks:turn
+	notedUntil time.Duration
 
 	mu sync.Mutex
 	// +checklocks:mu

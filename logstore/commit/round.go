@@ -242,6 +242,7 @@ func announce(c *Commit, o outcome) {
 func (v *Pipeline) write(b *journal.Block, commits []Commit) error {
 	err := v.meter.measure(opJournalWrite, b.Len(), func() error { return v.journal.Write(b) })
 	if err == nil {
+		v.noteBlock()
 		err = v.checkLinked()
 	}
 	v.mu.Lock()
@@ -261,6 +262,26 @@ func (v *Pipeline) write(b *journal.Block, commits []Commit) error {
 		held[c.member] = c.End
 	}
 	return nil
+}
+
+// The journal's witness is told of each block, up to noteBurst in a row, and then of one in each
+// noteInterval. On a network volume that can be a request to the server, so it is rarer.
+const (
+	noteBurst           = 64
+	noteInterval        = 50 * time.Millisecond
+	networkNoteInterval = time.Second
+)
+
+// +checklocks:v.turn
+func (v *Pipeline) noteBlock() {
+	interval, credit := noteInterval, noteBurst*noteInterval
+	if v.Network {
+		interval, credit = networkNoteInterval, 0
+	}
+	if now := v.Clock(); now >= v.notedUntil-credit {
+		v.notedUntil = max(v.notedUntil, now) + interval
+		v.journal.Note()
+	}
 }
 
 // checkLinked fails if a start would not find the last block.

@@ -24,6 +24,11 @@ type Contents struct {
 	entries [2]map[key]*packed // by half
 	extents [2]extent
 	newest  chain // the one with the last block, without its entries
+	// unbrokenFrom is the block from which none is missing up to the last.
+	unbrokenFrom uint64
+	// witnessed is what the witness said before the halves were read.
+	witnessed  blockRange
+	witnessErr error
 	// Blocks is how many there are, Torn whether one follows that does not hold, as a crash leaves it.
 	Blocks int
 	Torn   bool
@@ -76,7 +81,13 @@ type extent struct {
 // Load reads a journal up to the block with the number last, which may be one that is being written. Nil: there is none.
 // Close it.
 func Load(fsys vfs.FS, dir string, last uint64) (*Contents, error) {
+	return load(fsys, fsys, dir, last)
+}
+
+// load reads the halves through fsys, and the witness through witnessFS.
+func load(fsys, witnessFS vfs.FS, dir string, last uint64) (*Contents, error) {
 	c := &Contents{fs: fsys, dir: dir}
+	c.witnessed, c.witnessErr = readWitness(witnessFS, dir)
 	var chains [2]chain
 	for i, name := range Names {
 		f, err := fsys.OpenFile(filepath.Join(dir, name), vfs.ReadOnly)
@@ -103,7 +114,10 @@ func Load(fsys vfs.FS, dir string, last uint64) (*Contents, error) {
 		if h.first != 0 {
 			c.Blocks += int(h.last - h.first + 1)
 			c.Torn = h.torn
-			c.newest = chain{last: h.last, id: h.id, extent: h.extent}
+			if c.unbrokenFrom == 0 || c.Gap {
+				c.unbrokenFrom = h.first
+			}
+			c.newest = chain{first: h.first, last: h.last, id: h.id, extent: h.extent}
 		}
 	}
 	c.extents = [2]extent{chains[0].extent, chains[1].extent}

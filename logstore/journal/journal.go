@@ -24,6 +24,10 @@ type Journal struct {
 	sequence uint64 // of the last block
 	halves   [2]half
 	active   int
+	// first is the oldest block that is safe from being overwritten, and activeFirst that of the
+	// active half.
+	first, activeFirst uint64
+	witness            witness
 }
 
 type half struct {
@@ -39,7 +43,7 @@ const zeroBytes = 1 << 20
 // Create makes the two files, durably, in place of any that are there: nobody may need what they hold. id is random. Blocks go
 // past the page cache where the file system lets them: nobody reads them before the next start, and the copy costs.
 func Create(fsys vfs.FS, dir string, halfBytes int64, id uint64) (*Journal, error) {
-	j := &Journal{fs: fsys, dir: dir, id: id}
+	j := &Journal{fs: fsys, dir: dir, id: id, first: 1, activeFirst: 1}
 	err := j.create(halfBytes)
 	if err != nil {
 		return nil, errors.Join(err, j.Remove()) // on a full disk they would be in the way
@@ -147,6 +151,7 @@ func (j *Journal) Size(half int) int64 { return j.halves[half].size }
 func (j *Journal) Turn() {
 	j.active = 1 - j.active
 	j.halves[j.active].at = 0
+	j.first, j.activeFirst = j.activeFirst, j.sequence+1
 }
 
 // Write makes a block durable. It needs Room for it. After an error the journal must not be written again: what the files hold
@@ -157,17 +162,26 @@ func (j *Journal) Write(b *Block) error {
 	if int64(len(bytes)) > h.size-h.at {
 		panic(fmt.Sprintf("journal: a block of %d bytes, %d are left", len(bytes), h.size-h.at))
 	}
+	if err := j.beforeOverwrite(); err != nil {
+		return err
+	}
 	if err := h.file.WriteSync(bytes, h.at); err != nil {
 		return err
 	}
 	j.sequence++
 	h.at += int64(len(bytes))
+	if j.witness.synced.last < j.activeFirst {
+		j.witness.write(j.blocks(), true)
+	}
 	return nil
 }
 
 // Probe durably writes zeros where the next block will be, which takes as long as a small block
 // does. It needs Room for one. No error of it harms the journal.
 func (j *Journal) Probe() error {
+	if err := j.beforeOverwrite(); err != nil {
+		return err
+	}
 	h := &j.halves[j.active]
 	return h.file.WriteSync(zeros()[:Alignment], h.at)
 }
@@ -184,6 +198,10 @@ func (j *Journal) Close() error {
 			errs = append(errs, h.file.Close())
 		}
 		h.file = nil
+	}
+	if j.witness.file != nil {
+		errs = append(errs, j.witness.file.Close())
+		j.witness.file = nil
 	}
 	return errors.Join(errs...)
 }

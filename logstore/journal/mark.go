@@ -27,6 +27,10 @@ import (
 // SetMark durably notes that a log directory has the journal with this id, or any if that is 0.
 // Both halves must be durable.
 func SetMark(fsys vfs.FS, dir string, id uint64) error {
+	return setMark(fsys, dir, id, blockRange{id: id})
+}
+
+func setMark(fsys vfs.FS, dir string, id uint64, witnessed blockRange) error {
 	f, err := fsys.OpenFile(filepath.Join(dir, vfs.LockName), vfs.Create)
 	if err != nil {
 		return err
@@ -43,13 +47,32 @@ func SetMark(fsys vfs.FS, dir string, id uint64) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	if f, err = fsys.OpenFile(filepath.Join(dir, vfs.MarkName), vfs.Create); err != nil {
+	// The witness gets its space now, and can be torn only once there is a block.
+	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, vfs.MarkName), dir, witnessed.appendTo(nil))
+}
+
+// MoveMark takes a mark from one directory to another, while move does so with the halves. Neither
+// directory has the mark while the journal's files are apart.
+func MoveMark(fsys vfs.FS, from, to string, move func() error) error {
+	marked, err := Marked(fsys, from)
+	if err != nil {
 		return err
 	}
-	if err := f.Close(); err != nil {
+	if !marked {
+		return move()
+	}
+	id, idErr := MarkedID(fsys, from)
+	witnessed, err := readWitness(fsys, from)
+	if err := errors.Join(idErr, err); err != nil {
 		return err
 	}
-	return fsys.SyncDir(dir)
+	if err := Unmark(fsys, from); err != nil {
+		return err
+	}
+	if err := move(); err != nil {
+		return err
+	}
+	return setMark(fsys, to, id, witnessed)
 }
 
 // Marked reports whether a directory has the mark. It does not read the file, which SMB would refuse
@@ -139,10 +162,14 @@ func dropPadding(f vfs.File) error {
 // Loss says which files of a journal were deleted, cut short or replaced by another's.
 type Loss struct {
 	Missing, Cut, Replaced []string
+	// Overwritten has both halves if blocks are gone from either. The others can be replayed.
+	Overwritten []string
 }
 
 // Files returns the paths of all kinds.
-func (l *Loss) Files() []string { return slices.Concat(l.Missing, l.Cut, l.Replaced) }
+func (l *Loss) Files() []string {
+	return slices.Concat(l.Missing, l.Cut, l.Replaced, l.Overwritten)
+}
 
 func (l *Loss) String() string {
 	var parts []string
@@ -154,6 +181,10 @@ func (l *Loss) String() string {
 	}
 	for _, name := range l.Replaced {
 		parts = append(parts, filepath.Base(name)+" is from another directory or an earlier run")
+	}
+	if len(l.Overwritten) > 0 {
+		parts = append(parts, strings.Join(Names[:], " or ")+" lacks blocks: it is damaged, "+
+			"has zeros in their place, or is a copy from before the crash or from an earlier run")
 	}
 	return strings.Join(parts, " and ")
 }
@@ -210,12 +241,12 @@ func FindLoss(fsys vfs.FS, dir string, c *Contents) (*Loss, error) {
 				loss.Replaced = append(loss.Replaced, filepath.Join(dir, Names[half]))
 			}
 		}
-		earlier, err := c.precedesResume(fsys, dir)
+		lacks, err := c.lacksBlocks(fsys, id)
 		if err != nil {
 			return nil, fmt.Errorf("cannot check the commit journal: %w", err)
 		}
-		if earlier && len(loss.Replaced) == 0 {
-			loss.Replaced = []string{filepath.Join(dir, Names[c.newestHalf()])}
+		if lacks && len(loss.Replaced) == 0 {
+			loss.Overwritten = []string{filepath.Join(dir, Names[0]), filepath.Join(dir, Names[1])}
 		}
 	}
 	if len(loss.Files()) == 0 {

@@ -1,9 +1,9 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"iter"
 	"path/filepath"
 
@@ -74,6 +74,7 @@ func (c *Contents) newestHalf() int {
 // needs O_DIRECT, without which a file that is in use cannot be read back.
 func (c *Contents) Resume() (*Journal, error) {
 	j := &Journal{fs: c.fs, dir: c.dir, id: c.newest.id, sequence: c.newest.last, active: c.newestHalf()}
+	j.first, j.activeFirst = c.unbrokenFrom, c.newest.first
 	for i, name := range Names {
 		f, err := c.fs.OpenFile(filepath.Join(c.dir, name), vfs.Direct)
 		if err != nil {
@@ -84,39 +85,15 @@ func (c *Contents) Resume() (*Journal, error) {
 	// An empty block tells the files of this run from a copy of them as the crash left them.
 	var empty Block
 	empty.Reset()
-	err := j.Write(&empty)
+	err := j.witness.open(c.fs, c.dir)
 	if err == nil {
-		err = noteResumed(c.fs, c.dir, j.id, j.sequence)
+		err = j.Write(&empty)
 	}
-	if err != nil {
+	if err := cmp.Or(err, j.witness.err); err != nil {
 		return nil, errors.Join(err, j.Close())
 	}
 	_ = c.Close() // only read from
 	return j, nil
-}
-
-// resumedFormat is the content of vfs.MarkName after Resume: the journal's id, and the number of
-// the first block of this run.
-const resumedFormat = "%016x %016x\n"
-
-func noteResumed(fsys vfs.FS, dir string, id, block uint64) error {
-	f, err := fsys.OpenFile(filepath.Join(dir, vfs.MarkName), 0)
-	if err != nil {
-		return err
-	}
-	return vfs.WriteAndClose(f, fmt.Appendf(nil, resumedFormat, id, block))
-}
-
-// precedesResume reports whether a later run has written blocks that c lacks. A torn chain is
-// judged by FindUnreachable.
-func (c *Contents) precedesResume(fsys vfs.FS, dir string) (bool, error) {
-	text, err := vfs.ReadFile(fsys, filepath.Join(dir, vfs.MarkName), Alignment)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return false, err
-	}
-	var id, block uint64
-	_, err = fmt.Sscanf(string(text), resumedFormat, &id, &block)
-	return err == nil && !c.Torn && id == c.newest.id && block > c.newest.last, nil
 }
 
 // Ends yields, for each log that has entries, one that has only its name and its last end offset.

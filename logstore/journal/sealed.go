@@ -36,7 +36,10 @@ func IndexSealed(fsys vfs.FS, dir string, listed []vfs.Entry) (*Contents, error)
 func ReadSealed(fsys, cached vfs.FS, dir string, listed []vfs.Entry,
 	memory *budget.Share) (*Contents, error) {
 	r := &retainingFS{FS: fsys, cached: cached, listed: listed, memory: memory}
-	c, err := Load(r, dir, math.MaxUint64)
+	if !slices.ContainsFunc(listed, func(e vfs.Entry) bool { return slices.Contains(Names[:], e.Name) }) {
+		return nil, nil
+	}
+	c, err := load(r, fsys, dir, math.MaxUint64)
 	if err == nil && len(r.files) > 0 {
 		// If the owner began the first half again meanwhile, blocks may be missing that are not synced.
 		var reused bool
