@@ -68,6 +68,12 @@ func TestLostJournalIsAFault(t *testing.T) {
 	for want, damage := range map[string]func(string) error{
 		"is missing":   os.Remove,
 		"is cut short": func(name string) error { return os.Truncate(name, journal.Alignment) },
+		"lacks blocks": func(name string) error {
+			content, err := os.ReadFile(name)
+			testutil.Must(t, err)
+			clear(content)
+			return os.WriteFile(name, content, 0o644)
+		},
 		"is from another directory": func(name string) error {
 			content, err := os.ReadFile(filepath.Join(crashedDir(t), journal.Names[0]))
 			testutil.Must(t, err)
