@@ -15,10 +15,8 @@ type Caller struct {
 	Principal, Host string
 	// LoggedIn says that a password or a certificate was checked.
 	LoggedIn bool
-	// SeesAll says that ACLs apply only to messages and changes.
+	// SeesAll says that the broker has no ACLs, and that a listener would admit the caller.
 	SeesAll bool
-	// OnlyDescribes denies messages and changes to a local caller that no listener would admit.
-	OnlyDescribes bool
 }
 
 // viewer is a caller with the authorizer that decides for it.
@@ -29,7 +27,7 @@ type viewer struct {
 
 func (v viewer) may(op auth.Operation, resource auth.ResourceType, name string) bool {
 	describes := op == auth.OperationDescribe || op == auth.OperationDescribeConfigs
-	return v.SeesAll && describes || !v.OnlyDescribes && v.authorizer.Authorize(v.Principal, v.Host, op, resource, name)
+	return v.SeesAll && describes || v.authorizer.Authorize(v.Principal, v.Host, op, resource, name)
 }
 
 func (v viewer) seesTopic(name string) bool {

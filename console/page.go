@@ -62,7 +62,7 @@ func (c *Console) newPage(r *http.Request, caller Caller) *page {
 		viewer: viewer{caller, c.Authorizer}, status: http.StatusOK, Query: r.URL.Query(),
 		Footer: fmt.Sprintf("kaas %s · cluster %s · served by broker %d", c.Version, c.Store.ClusterID(), c.Config.NodeID),
 	}
-	p.OffersLogin = c.Config.EnforcesACLs() && !caller.LoggedIn || caller.OnlyDescribes
+	p.OffersLogin = c.Config.EnforcesACLs() && !caller.LoggedIn
 	p.offersChanges = c.Config.HTTPConsoleChangesEnable
 	p.mirrors, p.hasSchemas = c.mirrors(p.viewer), c.Schemas != nil
 	if caller.LoggedIn {

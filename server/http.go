@@ -110,7 +110,7 @@ func httpHandler(health *obs.Health, registry *obs.Registry, logins *httpLogins)
 		ready, reasons := health.State()
 		if !ready {
 			if !logins.seesReasons(r) {
-				reasons = "not ready; the reason is for local callers, and for logins with Describe on the cluster"
+				reasons = "not ready; log in with Describe on the cluster, or run kaas health, to see the reason"
 			}
 			w.WriteHeader(http.StatusServiceUnavailable)
 			_, _ = fmt.Fprintln(w, reasons)

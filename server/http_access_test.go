@@ -51,18 +51,39 @@ func TestHTTPIsAsClosedAsTheListeners(t *testing.T) {
 	}
 }
 
-func TestLocalCallerReadsNoMessagesIfEveryListenerNeedsALogin(t *testing.T) {
+// A proxy that adds no header looks like a local caller.
+func TestLocalCallerGetsNoMoreThanFromTheListeners(t *testing.T) {
 	t.Parallel()
-	settings := []string{
-		"http.address=127.0.0.1:0", "http.console.messages.enable=true", "listeners=SASL_PLAINTEXT://127.0.0.1:0",
-		"sasl.enabled.mechanisms=PLAIN", listedRoot,
+	const onlyLogins, onlyRoot = "listeners=SASL_PLAINTEXT://127.0.0.1:0", "super.users=User:root"
+	for name, test := range map[string]struct {
+		settings []string
+		console  int
+	}{
+		"logins":                    {[]string{onlyLogins, "authorizer.class.name="}, 401},
+		"logins and ACLs":           {[]string{onlyLogins}, 401},
+		"ACLs and an open listener": {[]string{onlyRoot}, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := &configured{t: t, Server: mustStart(t, loadConfig(t, aclSettings(t, test.settings...)...))}
+			c.health.NotReady("storage", "orders-0 is offline")
+			c.registry.Collect(func(add obs.Add) { add("kaas_topic_partitions", 1, "orders") })
+			root := c.visitor(thisHost, "root:listed")
+			pageHas(t, root.get(200, "/console/configuration"), "super.users")
+			pageHas(t, root.get(200, "/metrics"), "orders")
+			pageHas(t, root.get(503, "/readyz"), "orders-0")
+			root.get(200, "/debug/pprof/cmdline")
+
+			local := c.visitor(thisHost, "")
+			local.get(test.console, "/console/topics")
+			local.get(map[int]int{200: 403, 401: 401}[test.console], "/console/configuration")
+			c.visitor(thisHost, "root:wrong").get(test.console, "/console/topics")
+			pageHas(t, local.get(200, "/metrics"), "\nkaas_topics ", "!orders")
+			pageHas(t, local.get(503, "/readyz"), "kaas health", "!orders")
+			local.get(401, "/debug/pprof/cmdline")
+			local.get(200, "/healthz")
+		})
 	}
-	c := &configured{t: t, Server: mustStart(t, loadConfig(t, append(settings, "log.dirs="+t.TempDir())...))}
-	local := c.visitor(thisHost, "")
-	pageHas(t, local.get(200, "/console/"), ">Log in<")
-	pageHas(t, local.get(403, "/console/messages?name=absent"), "has no Read permission")
-	local.get(401, "/console/login")
-	c.visitor(thisHost, "root:listed").get(404, "/console/messages?name=absent")
 }
 
 // The operator has the brokers' configuration, and no users.
@@ -127,13 +148,14 @@ func TestMetricsNameWhatTheCallerMayDescribe(t *testing.T) {
 func TestMonitoringUserGetsEverySeriesWithoutASCRAMListener(t *testing.T) {
 	t.Parallel()
 	cfg, _ := tlsTestConfig(t, "log.dirs="+t.TempDir(), "http.address=127.0.0.1:0", "listeners=SSL://127.0.0.1:0",
-		"ssl.client.auth=required", standardAuthorizer)
+		"ssl.client.auth=required", standardAuthorizer, "super.users=User:root")
 	c := &configured{t: t, Server: mustStart(t, cfg)}
 	acls := []string{"{resource: {type: cluster}, operations: [Describe]}"}
 	for _, kind := range []string{"topic", "group", "transactionalId"} {
 		acls = append(acls, "{resource: {type: "+kind+`, name: "*"}, operations: [Describe]}`)
 	}
 	c.putUser("monitor", "pw", acls...)
+	c.putUser("root", "pw")
 	c.registry.Collect(addEverySeries)
 	count := func(v visitor) int {
 		lines := 0
@@ -144,7 +166,7 @@ func TestMonitoringUserGetsEverySeriesWithoutASCRAMListener(t *testing.T) {
 		}
 		return lines
 	}
-	all, monitored := count(c.visitor(thisHost, "")), count(c.visitor(otherHost, "monitor:pw"))
+	all, monitored := count(c.visitor(otherHost, "root:pw")), count(c.visitor(otherHost, "monitor:pw"))
 	if monitored != all || count(c.visitor(otherHost, "")) >= all {
 		t.Errorf("the login gets %d of %d series, and a stranger %d", monitored, all, count(c.visitor(otherHost, "")))
 	}

@@ -135,6 +135,8 @@ type httpCaller struct {
 	console.Caller
 	// byPassword says that a password was checked, and isHTTPUser that it is from http.auth.users.
 	byPassword, isHTTPUser bool
+	// isLocalClient says that the caller is on this host, and that a listener would admit it.
+	isLocalClient bool
 	// authorizer is nil if ACLs give the caller nothing: it could not use any listener as
 	// User:ANONYMOUS, or the ACLs are not loaded.
 	authorizer auth.Authorizer
@@ -168,7 +170,7 @@ var (
 // identify finds out who makes a request. It fails for a wrong login, and for a missing one if
 // http.auth.users is set. Each path decides what other callers without a login get.
 func (l *httpLogins) identify(r *http.Request) (httpCaller, error) {
-	local := l.isTrusted(r)
+	local := l.isLocal(r)
 	acls, kafka := l.config.EnforcesACLs(), l.kafka.Load()
 	anonymous := l.admitsAnonymous(r, local)
 
@@ -185,7 +187,7 @@ func (l *httpLogins) identify(r *http.Request) (httpCaller, error) {
 			if errors.Is(err, sasl.ErrBusy) {
 				return c, err
 			}
-			if err != nil && !local {
+			if err != nil && (!local || !anonymous) {
 				return c, errNeedsLogin
 			}
 			c.byPassword = err == nil
@@ -215,21 +217,19 @@ func (l *httpLogins) identify(r *http.Request) (httpCaller, error) {
 		return c, errNeedsLogin
 	}
 	isClient := c.LoggedIn || anonymous && (kafka == nil || kafka.directory.Refusal(c.Principal) == nil)
-	if acls {
-		c.SeesAll = local && (c.isHTTPUser || !c.byPassword)
-	} else {
-		c.SeesAll, c.OnlyDescribes = isClient || local, !isClient
-	}
+	c.SeesAll = isClient && !acls
+	c.isLocalClient = isClient && local
 	if isClient && kafka != nil {
 		c.authorizer = kafka.authorizer
 	}
 	return c, nil
 }
 
-// isTrusted reports whether a request comes from this host, or through kubectl port-forward. Other
+// isLocal reports whether a request comes from this host, or through kubectl port-forward. Other
 // loopback addresses do not count, because Istio's sidecar forwards from 127.0.0.6. A foreign host
-// name means a proxy or DNS rebinding.
-func (l *httpLogins) isTrusted(r *http.Request) bool {
+// name means a proxy or DNS rebinding. A proxy that adds no header looks local, so a local caller
+// must get no more than the listeners would give it.
+func (l *httpLogins) isLocal(r *http.Request) bool {
 	from := remoteAddress(r)
 	if from != netip.AddrFrom4([4]byte{127, 0, 0, 1}) && from != netip.IPv6Loopback() {
 		return false

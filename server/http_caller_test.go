@@ -184,11 +184,12 @@ func TestConsoleShowsWhatTheACLsAllow(t *testing.T) {
 	atHerDesk := c.visitor("192.0.2.7:40000", "ann:first")
 	pageHas(t, atHerDesk.get(200, "/console/topic?name=orders"), "retention.ms")
 	pageHas(t, atHerDesk.get(200, "/console/messages?name=orders"), "Offset 0")
-	for _, v := range []visitor{c.visitor(otherHost, "root:listed"), c.visitor(thisHost, "monitor:secret")} {
-		pageHas(t, v.get(200, "/console/groups"), "hidden-group", `"number">41<`)
-		pageHas(t, v.get(200, "/console/resources"), "hidden-bad", "hidden-file")
+	root := c.visitor(otherHost, "root:listed")
+	pageHas(t, root.get(200, "/console/groups"), "hidden-group", `"number">41<`)
+	pageHas(t, root.get(200, "/console/resources"), "hidden-bad", "hidden-file")
+	for _, v := range []visitor{monitor, c.visitor(thisHost, "monitor:secret")} {
+		pageHas(t, v.get(200, "/console/"), "!orders", "!readers")
 	}
-	pageHas(t, monitor.get(200, "/console/"), "!orders", "!readers")
 	c.visitor(thisHost, "").get(401, "/console/")
 }
 

@@ -98,10 +98,10 @@ func (l *httpLogins) admit(w http.ResponseWriter, r *http.Request) (httpCaller, 
 // admitToConsole asks for a password at console.LoginPath even if the caller would get in without.
 func (l *httpLogins) admitToConsole(w http.ResponseWriter, r *http.Request) (console.Caller, bool) {
 	c, err := l.identify(r)
-	wantsLogin := r.URL.Path == console.LoginPath && (l.config.EnforcesACLs() || c.OnlyDescribes)
+	wantsLogin := r.URL.Path == console.LoginPath && l.config.EnforcesACLs()
 	switch {
 	case err != nil, c.byPassword:
-	case wantsLogin, !c.LoggedIn && !c.SeesAll:
+	case wantsLogin, !c.LoggedIn && !c.SeesAll && !c.isLocalClient:
 		err = errNeedsLogin
 	case !c.LoggedIn:
 		err = l.hosts.checkForBrowser(r)
@@ -117,10 +117,12 @@ func (l *httpLogins) admitToProfiles(w http.ResponseWriter, r *http.Request) boo
 	switch {
 	case !ok || c.SeesAll:
 		return ok
-	case !c.LoggedIn:
+	case !c.LoggedIn && !c.isLocalClient:
 		return admitUnless(w, errNeedsLogin)
 	case c.isHTTPUser && r.URL.Path != "/debug/pprof/cmdline", c.may(op, cluster, auth.ClusterName):
 		return true
+	case !c.LoggedIn:
+		return admitUnless(w, errNeedsLogin)
 	case c.authorizer != nil:
 		auth.Denied(c.authorizer, "Profiling", c.Principal, c.Host, op, cluster, auth.ClusterName)
 	}
@@ -129,8 +131,8 @@ func (l *httpLogins) admitToProfiles(w http.ResponseWriter, r *http.Request) boo
 
 // seesReasons says whether /readyz may tell why it fails. The reasons name topics, files and addresses.
 func (l *httpLogins) seesReasons(r *http.Request) bool {
-	if checkSite(r) == nil && l.isTrusted(r) {
-		return true
+	if checkSite(r) == nil && l.isLocal(r) && l.admitsAnonymous(r, true) && !l.config.EnforcesACLs() {
+		return true // http.auth.users does not apply to probes
 	}
 	if l.checkRequest(r) != nil {
 		return false

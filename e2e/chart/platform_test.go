@@ -63,10 +63,10 @@ func TestAStoppedClusterRaisesNoAlert(t *testing.T) {
 func TestNotesSayWhoSeesTheConsole(t *testing.T) {
 	for values, want := range map[string]string{
 		"{}":                                   "Every pod that reaches port 8080",
-		"authorization: {enabled: true}":       "Callers from other pods must log in",
+		"authorization: {enabled: true}":       "Callers must log in",
 		"config: {http.console.enable: false}": "",
 
-		"listeners: [{name: a, port: 9092, authentication: plain}]": "Callers from other pods must log in",
+		"listeners: [{name: a, port: 9092, authentication: plain}]": "Callers must log in",
 	} {
 		notes, err := helm(t, values, "install", "kaas", chart, "--dry-run=client")
 		process.Must(t, err)

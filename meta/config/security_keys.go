@@ -127,7 +127,7 @@ var securityKeys = []Key{
 	{Name: "http.console.changes.enable", Type: Boolean, Default: "false", OwnKey: true,
 		Doc: "Whether a user who has logged in to the console can produce a message, reset a group's offsets and restore a topic from the trash, as far as the ACLs allow."},
 	{Name: "http.console.trust.loopback", Type: Boolean, Default: "true", OwnKey: true,
-		Doc: "Whether a broker with logins or an authorizer shows the whole console, all metrics and its profiles to callers on its own host, as through kubectl port-forward. Set it to false if a proxy on that host forwards other callers."},
+		Doc: "Whether a broker with logins or an authorizer gives an HTTP caller on its own host, as through kubectl port-forward, what a listener gives it without a login. With false, it is treated like a caller from another host."},
 	{Name: "http.console.allowed.hosts", Type: List, Default: "", OwnKey: true,
 		Doc: "Host names, without a port, by which a browser without a login may use http.address and the schema registry. IP addresses, localhost, the machine's name and the hosts in the configuration are always allowed."},
 }

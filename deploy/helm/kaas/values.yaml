@@ -71,8 +71,8 @@ listeners:
 
 # Port 8080 of both pods, which has /metrics and, on brokers, the web console at /console/ (docs/console.md).
 # The probes need no login. Without authorization.enabled or basicAuthSecret, every pod that reaches the port sees the
-# whole console. With authorization.enabled, callers from other pods log in with a Kafka user's password and see what
-# its ACLs allow; set tlsSecret to protect the passwords. `kubectl port-forward` needs no Kafka user.
+# whole console. With authorization.enabled, callers log in with a Kafka user's password and see what
+# its ACLs allow, also through `kubectl port-forward`. Set tlsSecret to protect the passwords.
 # In config, http.console.enable: false turns the console off, and http.console.messages.enable: true shows messages.
 http:
   # A Secret with tls.crt and tls.key. Empty: no TLS.
