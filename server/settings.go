@@ -82,7 +82,7 @@ func (s *Server) refuseWeaker(dir string, last settingsfile.Record) error {
 	}
 	return fmt.Errorf("%s was last used with settings that this configuration lacks, so the broker "+
 		"could delete data, let everybody in or stop its backup. Set each key in %s. "+
-		"Any value confirms a change; an empty one turns an authorizer or a bucket off. "+
+		"Any value confirms a change; an empty one turns an authorizer, HTTP users or a bucket off. "+
 		"To keep the settings, add:\n%s", dir, where, strings.Join(keep, "\n"))
 }
 

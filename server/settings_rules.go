@@ -39,6 +39,7 @@ func recordedSettings(b *config.Broker) []recordedSetting {
 		// The configuration refuses a URL with credentials or a query.
 		{settingsfile.BucketKey, b.ObjectStorageURL, becomesEmpty},
 	}
+	rows = append(rows, recordedLogins(b)...)
 	// Without a bucket the recorded restore window stays, because the old bucket still has its cuts.
 	if b.ObjectStorageURL != "" {
 		window := number(b.ObjectStorageRestoreWindowMs)
@@ -77,9 +78,17 @@ func changesFrom(safe string) func(before, after string) bool {
 
 func becomesEmpty(before, after string) bool { return before != "" && after == "" }
 
+// synonymsOf returns none for a key with a listener's prefix.
+func synonymsOf(key string) []config.Synonym {
+	if row := config.BrokerKey(key); row != nil {
+		return row.Synonyms
+	}
+	return nil
+}
+
 // setSynonyms returns the synonyms of a key that are set, the one that wins first.
 func setSynonyms(b *config.Broker, key string) (set []config.Value) {
-	for _, synonym := range config.BrokerKey(key).Synonyms {
+	for _, synonym := range synonymsOf(key) {
 		if !b.IsSet(synonym.Name) {
 			continue
 		}
@@ -95,6 +104,9 @@ func setSynonyms(b *config.Broker, key string) (set []config.Value) {
 // confirmsChange is false for a synonym that has its recorded value. If the setting differs then, the
 // key that has overridden the synonym is absent.
 func confirmsChange(last settingsfile.Record, b *config.Broker, key string) bool {
+	if key == settingsfile.ListenersKey {
+		return !b.ListenersAbsent
+	}
 	if b.IsSet(key) {
 		return true
 	}
@@ -125,7 +137,7 @@ func nextSettings(last settingsfile.Record, b *config.Broker) settingsfile.Recor
 	maps.Copy(next, last)
 	for _, row := range recordedSettings(b) {
 		next[row.key] = row.value
-		for _, synonym := range config.BrokerKey(row.key).Synonyms {
+		for _, synonym := range synonymsOf(row.key) {
 			delete(next, synonym.Name)
 		}
 		for _, synonym := range setSynonyms(b, row.key) {

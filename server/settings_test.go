@@ -86,6 +86,63 @@ func TestWhatAnAbsentKeyWeakens(t *testing.T) {
 	}
 }
 
+func TestAbsentKeysTurnNoLoginOff(t *testing.T) {
+	t.Parallel()
+	const (
+		sasl, ssl, plain = "listeners=SASL_PLAINTEXT://:1", "listeners=SSL://:1", "listeners=PLAINTEXT://:1"
+		mixed            = "listeners=PLAINTEXT://127.0.0.1:2,SASL_PLAINTEXT://:1"
+		advertised       = "advertised.listeners=PLAINTEXT://a:2,SASL_PLAINTEXT://a:1"
+		mapped           = "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT"
+		required         = "ssl.client.auth=required"
+		own, ofHTTP      = "listener.name.ssl." + required, "listener.name.http." + required
+		https, distrust  = "http.tls.enable=true", "http.console.trust.loopback=false"
+	)
+	type keys = []string
+	load := func(settings keys) *config.Broker {
+		cfg, _, err := config.LoadBroker(nil, nil, append(keys{
+			"ssl.keystore.location=" + testStores + "keytool.p12", "ssl.keystore.password=store-secret",
+			"ssl.truststore.location=" + testStores + "trust.jks",
+		}, settings...))
+		testutil.Must(t, err)
+		return cfg
+	}
+	for _, c := range []struct{ before, after, want keys }{
+		{keys{sasl}, nil, keys{sasl}},
+		{keys{sasl}, keys{"port=1"}, keys{sasl}},
+		{keys{sasl}, keys{"advertised.listeners=PLAINTEXT://a:1"}, keys{sasl}},
+		{keys{sasl}, keys{"advertised.listeners=SASL_PLAINTEXT://a:2"}, nil},
+		{keys{sasl}, keys{plain}, nil},
+		{keys{plain}, nil, nil},
+		{keys{mixed, advertised}, keys{advertised}, keys{mixed}},
+		{keys{advertised}, keys{advertised}, nil},
+		{keys{plain, mapped}, keys{plain}, keys{mapped}},
+		{keys{plain, mapped}, nil, keys{plain, mapped}},
+		{keys{plain, mapped}, keys{sasl}, nil},
+		{keys{ssl, required}, nil, keys{ssl}},
+		{keys{ssl, required}, keys{ssl}, keys{required}},
+		{keys{ssl, required}, keys{ssl, "ssl.client.auth=none"}, nil},
+		{keys{ssl, required}, keys{ssl, "listener.name.ssl.ssl.client.auth=none"}, keys{required}},
+		{keys{ssl, required}, keys{ssl, own}, nil},
+		{keys{ssl, own}, keys{ssl}, keys{own}},
+		{keys{ssl, own}, keys{ssl, required}, nil},
+		{keys{ssl, "ssl.client.auth=requested"}, keys{ssl}, nil},
+		{keys{"http.auth.users=a:secret"}, nil, keys{"http.auth.users=" + hiddenUsers}},
+		{keys{"http.auth.users=a:secret"}, keys{"http.auth.users="}, nil},
+		{keys{https, ofHTTP}, keys{https}, keys{ofHTTP}},
+		{keys{https, ofHTTP}, keys{ofHTTP}, keys{https}},
+		{keys{https}, nil, nil},
+		{keys{distrust}, nil, keys{distrust}},
+	} {
+		last := nextSettings(nil, load(c.before))
+		if got := weakenedSettings(last, load(c.after)); !slices.Equal(got, c.want) {
+			t.Errorf("from %q to %q: asks for %q, want %q", c.before, c.after, got, c.want)
+		}
+		if bytes.Contains(last.Encode(), []byte("secret")) {
+			t.Errorf("the record has a password: %v", last)
+		}
+	}
+}
+
 func TestEmptyVariablesConfirm(t *testing.T) {
 	t.Parallel()
 	last := nextSettings(nil, loadConfig(t, withAuthorizer, "object.storage.url=s3://b01"))

@@ -18,6 +18,8 @@ type Broker struct {
 	Ephemeral bool
 	// LoopbackByDefault says that the listener is on localhost because no setting names an address.
 	LoopbackByDefault bool
+	// ListenersAbsent says that the key listeners was not given. IsSet is true if others imply it.
+	ListenersAbsent bool
 
 	image imageState
 

@@ -70,6 +70,9 @@ func (b *Broker) IsSet(name string) bool {
 	return ok
 }
 
+// StaticValue returns what a file, the environment or an override sets the key to, or "".
+func (b *Broker) StaticValue(name string) string { return b.set[name] }
+
 // DescribeTopic returns what is in force for a topic with these overrides, by
 // name. As in Kafka, values are parsed, the chain of a key is that of its first
 // synonym, and the broker's values in a chain stay as they were written.

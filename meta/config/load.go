@@ -76,10 +76,11 @@ var defaultBroker = sync.OnceValue(func() *Broker {
 
 // build types and checks the settings.
 func build(in *input) (*Broker, []Warning, error) {
+	b := &Broker{set: make(map[string]string, len(in.values)), dynamic: &dynamicState{}}
+	b.ListenersAbsent = !in.has(listenersKey)
 	if err := in.deriveKeys(); err != nil {
 		return nil, nil, err
 	}
-	b := &Broker{set: make(map[string]string, len(in.values)), dynamic: &dynamicState{}}
 	b.LoopbackByDefault = in.onlyLoopback
 	if err := b.takeKnownKeys(in); err != nil {
 		return nil, nil, err

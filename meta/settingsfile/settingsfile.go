@@ -1,5 +1,5 @@
-// Package settingsfile is the file with the retention, authorizer, bucket and other settings that
-// were last in force. A start compares its own with them, so that an absent key weakens none.
+// Package settingsfile is the file with the retention, logins, authorizer, bucket and other settings
+// that were last in force. A start compares its own with them, so that an absent key weakens none.
 // docs/dev/formats/settings.md has the format.
 package settingsfile
 
@@ -22,12 +22,15 @@ const (
 	RestoreWindowKey = "object.storage.restore.window.ms"
 )
 
+// ListenersKey has an empty value unless a listener requires a login.
+const ListenersKey = "listeners"
+
 // Record has the values of broker keys by name.
 type Record map[string]string
 
 // ErrDamaged is the error of a file that cannot be decoded.
 var ErrDamaged = errors.New("is damaged, or from a later release; make sure that the configuration " +
-	"has the retention, authorizer and bucket that you want, and then remove the file")
+	"has the retention, logins, authorizer and bucket that you want, and then remove the file")
 
 func header(body []byte) string { return fmt.Sprintf("kaas-settings 1 %08x", crc32c.Sum(body)) }
 

@@ -180,6 +180,19 @@ func TestACLsRecordTheAuthorizer(t *testing.T) {
 	}
 }
 
+func TestLoginsRecordTheListeners(t *testing.T) {
+	const listeners = "SASL_PLAINTEXT://:9092"
+	dir, file := kafkaDir(t), filepath.Join(t.TempDir(), "server.properties")
+	must(t, os.WriteFile(file, []byte("log.dirs="+dir+"\nlisteners="+listeners), 0o600))
+	_, err := Run(Options{Dirs: []string{dir}, Config: file})
+	must(t, err)
+	record, err := settingsfile.Read(vfs.VolumeAt(vfs.OS, dir), dir)
+	must(t, err)
+	if record[settingsfile.ListenersKey] != listeners {
+		t.Errorf("the import has recorded %v", record)
+	}
+}
+
 func TestSeveralDirectories(t *testing.T) {
 	metadata, first, second := formatted(t), formatted(t, layout.RecoveryPointName), formatted(t, layout.RecoveryPointName, ordersSegment)
 	write(t, batches(t, 0, basics()...), metadata, segment(0))

@@ -96,12 +96,15 @@ func (p *plan) writeProducerIDs() error {
 	return ids.StartAbove(p.image.NextProducerID - 1)
 }
 
-// recordSettings makes the broker refuse a start that lacks Kafka's authorizer or its retention of
-// offsets. Neither can be a dynamic setting, as the retention of records is.
+// recordSettings makes the broker refuse a start that lacks Kafka's authorizer, its secured
+// listeners or its retention of offsets. None can be a dynamic setting, as the retention of records is.
 func (p *plan) recordSettings() error {
 	record := settingsfile.Record{
 		"authorizer.class.name":     p.config.AuthorizerClassName,
 		"offsets.retention.minutes": fmt.Sprint(p.config.OffsetsRetentionMinutes),
+	}
+	if p.config.Authenticates() || p.config.Encrypts() {
+		record[settingsfile.ListenersKey] = p.config.StaticValue(settingsfile.ListenersKey)
 	}
 	if !p.hasConfig && len(p.image.ACLs) > 0 {
 		record["authorizer.class.name"] = config.StandardAuthorizer
