@@ -199,6 +199,7 @@ func (p *partition) status(now time.Time, hasSource bool) report.Partition {
 		return s
 	}
 	s.SourceTopicID, s.SkippedOffsets, s.PromotedAt = m.SourceTopicID, m.SkippedOffsets, m.PromotedAt
+	s.SourceCluster = m.SourceCluster
 	for _, aborted := range m.Aborted {
 		s.Aborted = append(s.Aborted, report.Transaction(aborted))
 	}

@@ -61,6 +61,7 @@ func (s *syncer) topicsToCopy(ctx context.Context, r *round, image *meta.Image) 
 		r.problem(selected, "cannot read the configuration of the source's topics: %s", s.source.explain(err))
 		return nil
 	}
+	s.checkSchemas(r, image, selected)
 	var looping []string
 	for _, name := range selected {
 		switch t, local := r.source.topics[name], image.Topic(name); {
@@ -80,6 +81,25 @@ func (s *syncer) topicsToCopy(ctx context.Context, r *round, image *meta.Image) 
 		r.problem(looping, "%s", loopProblem)
 	}
 	return names
+}
+
+// SharedSchemaIDs ends the refusal to mirror beside other schemas than the source's.
+const SharedSchemaIDs = "so a copied record could be decoded with another schema that has the same id; " +
+	"mirror into a new, empty cluster, or set mirror.allow.earlier.schemas=true if the source's " +
+	"records have no schema ids, or if each id means the same in both clusters"
+
+// checkSchemas lets no topic begin while _schemas is a copy from another cluster than the source. The
+// start of the broker has checked for schemas that were registered here.
+func (s *syncer) checkSchemas(r *round, image *meta.Image, selected []string) {
+	foreign := slices.ContainsFunc(r.topics[meta.SchemasTopic], func(p *report.Partition) bool {
+		return p.SourceCluster != "" && p.SourceCluster != r.source.cluster && p.End > 0
+	})
+	missing := slices.DeleteFunc(slices.Clone(selected), func(name string) bool { return image.Topic(name) != nil })
+	if foreign && len(missing) > 0 && !s.o.Config.MirrorBesideSchemas {
+		r.refused = true
+		r.problem(missing, "no topic begins, because %s was copied from another cluster than the source, %s",
+			meta.SchemasTopic, SharedSchemaIDs)
+	}
 }
 
 // needsSettings reports whether a topic is to be created, or is a copy of the source's present one.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 
@@ -9,6 +10,7 @@ import (
 	"kaas/logstore"
 	"kaas/logstore/volume"
 	"kaas/meta"
+	"kaas/mirror"
 	"kaas/registry/schemaids"
 	"kaas/registry/schemalog"
 )
@@ -25,7 +27,11 @@ func (s *Server) openSchemaIDs() (*schemaids.Dir, error) {
 	ids := schemaids.At(volume, home)
 	known, err := ids.Read()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("cannot read the highest schema ids: %w", err)
+	}
+	// This precedes MarkFiles, because a standby from before the marks has the ids of its source.
+	if s.config.MirrorSourceConfig != "" && known.PrecedeMirror() && !s.config.MirrorBesideSchemas {
+		return nil, fmt.Errorf("mirror.source.config: schemas were registered in %s before, %s", home, mirror.SharedSchemaIDs)
 	}
 	// A registry keeps the marks up to date, once they exist.
 	if !s.servesSchemas() || len(known) == 0 {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -122,12 +123,7 @@ func TestNoIDWithoutItsMark(t *testing.T) {
 
 func TestMirrorWithoutTheSchemasAvoidsTheSourcesIDs(t *testing.T) {
 	t.Parallel()
-	source := startIn(t, t.TempDir(), plainSchemas)
-	source.givesID("orders-value", 1)
-	source.fill("orders", 1, map[string]*string{"retention.ms": new("-1")})
-	file := filepath.Join(t.TempDir(), "source.properties")
-	testutil.Must(t, os.WriteFile(file, []byte("bootstrap.servers="+source.Addr("PLAINTEXT").String()), 0o600))
-	mirror := []string{"mirror.source.config=" + file, "mirror.topics=orders", "mirror.sync.interval.ms=100"}
+	mirror := append(mirrorOf(t, "orders"), "mirror.topics=orders")
 	const lowest = 1 << 30
 
 	if id := startIn(t, t.TempDir(), append(mirror, plainSchemas)...).newID("a"); id < lowest {
@@ -136,10 +132,7 @@ func TestMirrorWithoutTheSchemasAvoidsTheSourcesIDs(t *testing.T) {
 
 	dir := t.TempDir()
 	c := startIn(t, dir, mirror...)
-	testutil.Await(t, "the copy", func() bool {
-		log := c.store.Get("orders", 0)
-		return log != nil && log.HighWatermark() == 1
-	})
+	c.awaitCopy("orders")
 	if code := c.alter(kmsg.ConfigResourceTypeTopic, "orders", "mirror.state", "promoted"); code != 0 {
 		t.Fatalf("the promotion is refused with the code %d", code)
 	}
@@ -152,4 +145,53 @@ func TestMirrorWithoutTheSchemasAvoidsTheSourcesIDs(t *testing.T) {
 	}
 	c.end()
 	startIn(t, dir, plainSchemas).givesID("b", first+1)
+}
+
+// mirrorOf returns the settings of a mirror of a new cluster, in which the topic's schema has id 1.
+func mirrorOf(t *testing.T, topic string) []string {
+	source := startIn(t, t.TempDir(), plainSchemas)
+	source.givesID(topic+"-value", 1)
+	source.fill(topic, 1, map[string]*string{"retention.ms": new("-1")})
+	file := filepath.Join(t.TempDir(), "source.properties")
+	testutil.Must(t, os.WriteFile(file, []byte("bootstrap.servers="+source.Addr("PLAINTEXT").String()), 0o600))
+	return []string{"mirror.source.config=" + file, "mirror.sync.interval.ms=100"}
+}
+
+func (c *configured) awaitCopy(topic string) {
+	c.t.Helper()
+	testutil.Await(c.t, "the copy of "+topic, func() bool {
+		log := c.store.Get(topic, 0)
+		return log != nil && log.HighWatermark() > 0
+	})
+}
+
+func TestNoMirrorBesideEarlierSchemas(t *testing.T) {
+	t.Parallel()
+	const allow = "mirror.allow.earlier.schemas=true"
+	orders := mirrorOf(t, "orders")
+
+	dir := t.TempDir()
+	c := startIn(t, dir, plainSchemas)
+	c.givesID(":.team:users-value", 1)
+	c.end()
+	for _, more := range []string{plainSchemas, "mirror.topics=orders"} {
+		_, err := tryStart(t, loadConfig(t, append(orders, "log.dirs="+dir, more)...))
+		if err == nil || !strings.Contains(err.Error(), allow) {
+			t.Fatalf("a start with %s: %v", more, err)
+		}
+	}
+	startIn(t, dir, append(orders, allow)...).awaitCopy("orders")
+
+	// The schemas are those of an earlier source.
+	dir = t.TempDir()
+	c = startIn(t, dir, mirrorOf(t, "users")...)
+	c.awaitCopy(schemaTopic)
+	c.end()
+	c = startIn(t, dir, orders...)
+	testutil.Await(t, "the problem", func() bool {
+		return strings.Contains(strings.Join(c.mirrorReport().Sync.Problems, " "), allow)
+	})
+	if c.images.Load().Topic("orders") != nil {
+		t.Error("the topic is copied")
+	}
 }

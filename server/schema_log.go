@@ -22,7 +22,7 @@ import (
 func (s *Server) openSchemaLog() (broker.SchemaOwner, error) {
 	ids, err := s.openSchemaIDs()
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the highest schema ids: %w", err)
+		return nil, err
 	}
 	if !s.servesSchemas() {
 		return &schemaIDSaver{ids: ids, logger: s.logger}, nil

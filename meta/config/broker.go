@@ -122,6 +122,7 @@ type Broker struct {
 	MirrorSourceConfig      string `key:"mirror.source.config"` // "" is off
 	MirrorTopics            string `key:"mirror.topics"`
 	MirrorTopicsExclude     string `key:"mirror.topics.exclude"`
+	MirrorBesideSchemas     bool   `key:"mirror.allow.earlier.schemas"`
 	MirrorGroups            string `key:"mirror.groups"`
 	MirrorGroupsExclude     string `key:"mirror.groups.exclude"`
 	MirrorMaxBytesPerSecond int64  `key:"mirror.max.bytes.per.second"` // 0: no limit

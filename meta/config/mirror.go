@@ -29,6 +29,9 @@ var mirrorKeys = []Key{
 	{Name: "mirror.topics.exclude", Type: String, Default: "", OwnKey: true, check: wholeNamePatterns,
 		Doc: "Comma-separated regular expressions for the topics that are left out although they match " +
 			"mirror.topics. One must match the whole name. Empty leaves out none."},
+	{Name: "mirror.allow.earlier.schemas", Type: Boolean, Default: "false", OwnKey: true,
+		Doc: "Whether mirroring may begin although this cluster has schemas that are not the source's. " +
+			"Set it only if the source's records have no schema ids, or if each id means the same in both."},
 	{Name: "mirror.groups", Type: String, Default: ".*", OwnKey: true, check: wholeNamePattern,
 		Doc: "Regular expression for the source's groups whose committed offsets are copied. It must " +
 			"match the whole name. Empty copies none."},

@@ -75,6 +75,8 @@ type Partition struct {
 	Reason string `json:"reason,omitempty"`
 	// SourceTopicID is empty until the partition has begun to follow.
 	SourceTopicID string `json:"sourceTopicId,omitempty"`
+	// SourceCluster is the id of the cluster that it was copied from. It is set with SourceTopicID.
+	SourceCluster string `json:"sourceCluster,omitempty"`
 	// End is the local high watermark.
 	End int64 `json:"end"`
 	// SourceEnd is the source's high watermark at the last contact, or -1 if there was none.

@@ -47,6 +47,17 @@ func (m Marks) Add(scope string, id int32) {
 	}
 }
 
+// PrecedeMirror reports whether the volume has had schemas, and no mirror yet. A source may have
+// given their ids to other schemas.
+func (m Marks) PrecedeMirror() bool {
+	for scope := range m {
+		if scope != All {
+			return m[Mirror] == 0
+		}
+	}
+	return false
+}
+
 // AddFile raises a mark to what the name of its file says. It ignores other names.
 func (m Marks) AddFile(name string) {
 	scope, digits, _ := strings.Cut(name, ".")
