@@ -18,7 +18,8 @@ import (
 const AllVersions = 0
 
 // Check judges a schema at its subject's level, against one version, state.Latest or AllVersions.
-// Anything is compatible with a subject that has no versions.
+// With state.Latest, it also finds values that are altered since an older version, as a registration
+// would. Anything is compatible with a subject that has no versions.
 func (s *Service) Check(ctx context.Context, caller Caller, r Request, against int32) (result check.Result, err error) {
 	if err := s.checkRequest(caller, auth.OperationDescribe, r); err != nil {
 		return result, err
@@ -45,14 +46,14 @@ func (w *worker) check(caller Caller, r Request, against int32) (check.Result, e
 		return check.Result{}, err
 	}
 	earlier := w.image.Subject(c.Subject).Backward(false)
-	if against != AllVersions {
+	if against == state.Latest {
+		c.config.Level = string(check.Level(c.config.Level).WithLatest())
+	} else if against != AllVersions {
 		version, refusal := w.image.Version(c.Subject, against, false)
-		if refusal != nil && against != state.Latest {
+		if refusal != nil {
 			return check.Result{}, refused(state.NoVersion(c.Subject, against))
 		}
-		if refusal == nil {
-			earlier = slices.Values([]*state.Version{version})
-		}
+		earlier = slices.Values([]*state.Version{version})
 	}
 	if err := c.inheritText(); err != nil {
 		return check.Result{}, err
@@ -90,8 +91,11 @@ func (c *candidate) compare(versions iter.Seq[*state.Version]) (check.Result, er
 		if err == nil {
 			other, err = c.parseStored(schema)
 		}
+		if isRetriable(err) {
+			return nil, err
+		}
 		if err != nil {
-			return nil, fmt.Errorf("%w; delete that version, or use the level NONE", err)
+			return nil, fmt.Errorf("%w; %w", err, check.ErrUnreadable)
 		}
 		c.cache.compared(other, comparedBytes)
 		comparedBytes += other.wholeBytes()
@@ -101,6 +105,7 @@ func (c *candidate) compare(versions iter.Seq[*state.Version]) (check.Result, er
 		}
 		return other.Schema, nil
 	}
+	options := format.CheckOptions{Lenient: c.config.Policy == string(check.Lenient)}
 	for version := range versions {
 		schema := version.Schema
 		if group := c.config.Group; group != "" && schema.Metadata.Property(group) != c.Content.Metadata.Property(group) {
@@ -111,12 +116,11 @@ func (c *candidate) compare(versions iter.Seq[*state.Version]) (check.Result, er
 			Version: version.Number, Type: schema.Type,
 			Parse: func() (format.Schema, error) { return parse(schema) },
 		})
-		if !level.Transitive() {
+		if !level.NeedsAll(options, c.Content.Type) {
 			break
 		}
 	}
 	slices.Reverse(earlier)
-	options := format.CheckOptions{Lenient: c.config.Policy == string(check.Lenient)}
 	result, err := check.Compatible(level, options, c.Content.Type, c.parsed.Schema, earlier)
 	if err != nil {
 		return result, invalid(err)

@@ -4,6 +4,7 @@ package check
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,9 @@ import (
 	"kaas/internal/limits"
 	"kaas/registry/format"
 )
+
+// ErrUnreadable is wrapped by the error of an Earlier's Parse if another attempt cannot succeed.
+var ErrUnreadable = errors.New("delete that version, or use the level NONE")
 
 // Earlier is a registered version. It is parsed only if the level needs it.
 type Earlier struct {
@@ -35,7 +39,7 @@ func Compatible(level Level, o format.CheckOptions, t format.Type, schema format
 	if err != nil || level == None {
 		return Result{}, err
 	}
-	if !level.Transitive() {
+	if !level.NeedsAll(o, t) {
 		earlier = earlier[max(len(earlier)-1, 0):]
 	}
 	c := comparison{level: level, options: o, schemaType: cmp.Or(t, format.Avro), schema: schema}
@@ -61,12 +65,14 @@ type comparison struct {
 func (c *comparison) withAll(earlier []Earlier) error {
 	start := time.Now()
 	for i, old := range slices.Backward(earlier) {
-		if len(c.result.Problems) > limits.RegistryCheckFindings {
+		c.options.OnlyValues = !c.level.Transitive() && i < len(earlier)-1
+		problems := len(c.result.Problems)
+		if problems > limits.RegistryCheckFindings || problems > 0 && c.options.OnlyValues {
 			return nil
 		}
 		if time.Since(start) > limits.RegistryCheckTime {
 			return fmt.Errorf("%w: after %v, %d of %d versions were still to be compared with it; "+
-				"delete old versions, or use a level that is not transitive",
+				"delete old versions, or use compatibilityPolicy=LENIENT and a level that is not transitive",
 				format.ErrTooComplex, limits.RegistryCheckTime, i+1, len(earlier))
 		}
 		if err := c.with(old); err != nil {
@@ -79,12 +85,20 @@ func (c *comparison) withAll(earlier []Earlier) error {
 func (c *comparison) with(old Earlier) error {
 	version := fmt.Sprintf("version %d", old.Version)
 	if oldType := cmp.Or(old.Type, format.Avro); oldType != c.schemaType {
+		if c.options.OnlyValues {
+			return nil
+		}
 		c.result.Problems = appendFinding(c.result.Problems, fmt.Sprintf(
 			"SCHEMA_TYPE_CHANGED: The new schema has the type %s, and %s has the type %.60s.",
 			c.schemaType, version, oldType))
 		return nil
 	}
 	oldSchema, err := old.Parse()
+	if c.options.OnlyValues && errors.Is(err, ErrUnreadable) {
+		c.result.Warnings = appendFinding(c.result.Warnings,
+			"The new schema was not compared with "+version+", which cannot be parsed.")
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("%s cannot be parsed: %w", version, err)
 	}
@@ -107,6 +121,9 @@ func (c *comparison) with(old Earlier) error {
 func (c *comparison) read(reader, writer format.Schema, roles string) error {
 	c.options.WriterIsNew = writer == c.schema
 	verdict, err := reader.CanRead(writer, c.options)
+	if err == nil && c.options.OnlyValues && len(verdict.Altered) > 0 {
+		verdict.Altered, err = c.withoutInherited(verdict.Altered, reader, writer)
+	}
 	if err != nil {
 		return err
 	}
@@ -124,6 +141,22 @@ func (c *comparison) read(reader, writer format.Schema, roles string) error {
 		c.result.Warnings = appendFinding(c.result.Warnings, describe(warning, roles))
 	}
 	return nil
+}
+
+// withoutInherited drops the findings that the latest version has too. That change is past, as after
+// an import, and would otherwise block every later version.
+func (c *comparison) withoutInherited(found []format.Problem, reader, writer format.Schema) ([]format.Problem, error) {
+	if c.options.WriterIsNew {
+		writer = c.options.Latest
+	} else {
+		reader = c.options.Latest
+	}
+	inherited, err := reader.CanRead(writer, c.options)
+	return slices.DeleteFunc(found, func(p format.Problem) bool {
+		return slices.ContainsFunc(inherited.Altered, func(other format.Problem) bool {
+			return other.Rule == p.Rule && other.Path == p.Path
+		})
+	}), err
 }
 
 func describe(p format.Problem, roles string) string {

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -124,8 +125,14 @@ func TestAnotherTypeIsIncompatible(t *testing.T) {
 
 func TestUnreadableVersion(t *testing.T) {
 	t.Parallel()
-	if _, err := judge(t, Backward, `"int"`, versions("{", `"int"`)); err != nil {
-		t.Errorf("a version that the level does not need: %v", err)
+	earlier := versions("{", `"int"`)
+	earlier[0].Parse = func() (format.Schema, error) { return nil, ErrUnreadable }
+	if result, err := judge(t, Backward, `"int"`, earlier); err != nil || len(result.Problems) > 0 || len(result.Warnings) != 1 {
+		t.Errorf("a version that the level does not need: %q, %v", result, err)
+	}
+	earlier[0].Parse = func() (format.Schema, error) { return nil, context.DeadlineExceeded }
+	if _, err := judge(t, Backward, `"int"`, earlier); err == nil {
+		t.Error("a version that could be read later is left out")
 	}
 	_, err := judge(t, BackwardTransitive, `"int"`, versions("{", `"int"`))
 	if err == nil || !strings.Contains(err.Error(), "version 1 cannot be parsed") {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"kaas/registry/format"
 )
 
 // Level is a compatibility level, such as BACKWARD_TRANSITIVE.
@@ -36,9 +38,18 @@ func ParseLevel(text string) (Level, error) {
 	return level, nil
 }
 
-// Transitive reports whether the level looks at all earlier versions, and not only the latest.
+// Transitive reports whether the level asks for compatibility with all earlier versions.
 func (l Level) Transitive() bool {
 	return l == BackwardTransitive || l == ForwardTransitive || l == FullTransitive
+}
+
+// WithLatest returns the level of the same direction that is not transitive.
+func (l Level) WithLatest() Level { return Level(strings.TrimSuffix(string(l), "_TRANSITIVE")) }
+
+// NeedsAll reports whether a check uses the versions before the latest. A level that is not transitive
+// searches them for altered values, because a topic still has their records. JSON has no such values.
+func (l Level) NeedsAll(o format.CheckOptions, t format.Type) bool {
+	return l.Transitive() || l != None && !o.Lenient && t != format.JSON
 }
 
 func (l Level) newReadsOld() bool { return l != None && l != Forward && l != ForwardTransitive }

@@ -190,9 +190,71 @@ func TestTransitiveLevelsFindValuesAlteredInSteps(t *testing.T) {
 		{format.Protobuf, []format.Input{proto3("string a = 1;"), proto3(""), proto3("string a = 1;")}, ""},
 		{format.Protobuf, []format.Input{proto3("string a = 1;"), proto3("string b = 1;"), proto3("string c = 1;")}, ""},
 	} {
-		for level, want := range map[Level]string{Full: "", BackwardTransitive: c.want, ForwardTransitive: c.want} {
+		for level, want := range map[Level]string{BackwardTransitive: c.want, ForwardTransitive: c.want} {
 			if got := refusedRules(t, level, c.kind, c.history...); got != want {
 				t.Errorf("%s after %v: %q, want %q", level, c.history, got, want)
+			}
+		}
+	}
+}
+
+func TestEveryLevelFindsValuesAlteredInSteps(t *testing.T) {
+	t.Parallel()
+	const (
+		millis  = `{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}}`
+		plain   = `{"name":"at","type":"long"}`
+		micros  = `{"name":"at","type":{"type":"long","logicalType":"timestamp-micros"}}`
+		scaled  = `{"name":"sum","default":null,"type":["null",{"type":"bytes","logicalType":"decimal","precision":9,"scale":%d}]}`
+		added   = `,{"name":"x","type":"int","default":0}`
+		needed  = `,{"name":"x","type":"int"}`
+		counted = `{"name":"sum","type":"int","default":0}`
+	)
+	scale2, scale4 := fmt.Sprintf(scaled, 2), fmt.Sprintf(scaled, 4)
+	for _, c := range []struct {
+		kind    format.Type
+		history []string
+		want    string
+	}{
+		{format.Avro, []string{millis, plain, micros}, "TIME_UNIT_CHANGED"},
+		{format.Avro, []string{millis, plain, plain + added, micros + needed}, "TIME_UNIT_CHANGED"},
+		{format.Avro, []string{scale2, "", scale4}, "DECIMAL_SCALE_CHANGED"},
+		{format.Avro, []string{scale2, "", scale2}, ""},
+		{format.Avro, []string{scale2, "", counted}, ""},
+		{format.Avro, []string{plain, plain + added, plain + needed}, ""},
+		// The subject has the change already, as after an import.
+		{format.Avro, []string{millis, micros, micros + added}, ""},
+		{format.Avro, []string{millis + "," + scale2, micros, micros + "," + scale4}, "DECIMAL_SCALE_CHANGED"},
+		{format.Protobuf, []string{"string payee = 1;", "", "string note = 1;"}, "FIELD_NUMBER_REUSED"},
+		{format.Protobuf, []string{"string a = 1;", "", "string a = 2;"}, "FIELD_NUMBER_CHANGED"},
+		{format.Protobuf, []string{"int32 a = 1;", "", "sint32 a = 1;"}, "FIELD_SCALAR_KIND_CHANGED"},
+		{format.Protobuf, []string{"enum E { A = 0; B = 1; }", "enum E { A = 0; }", "enum E { A = 0; C = 1; }"}, "ENUM_VALUE_NUMBER_REUSED"},
+		{format.Protobuf, []string{"string a = 1;", "", "string a = 1;"}, ""},
+		{format.Protobuf, []string{"string a = 1;", "", "reserved 1; string a = 2;"}, ""},
+		{format.Protobuf, []string{"string a = 1;", "string b = 1;", "string c = 1;"}, ""},
+		{format.Protobuf, []string{"int32 a = 1;", "sint32 a = 1;", "sint32 a = 1; int32 b = 2;"}, ""},
+	} {
+		var earlier []Earlier
+		for i, fields := range c.history {
+			in := format.Input{Text: `{"type":"record","name":"R","fields":[` + fields + `]}`}
+			if c.kind == format.Protobuf {
+				in = proto3(fields)
+			}
+			parse := func() (format.Schema, error) { return Parse(c.kind, in) }
+			earlier = append(earlier, Earlier{Version: int32(i + 1), Type: c.kind, Parse: parse})
+		}
+		last := len(earlier) - 1
+		schema, err := earlier[last].Parse()
+		testutil.Must(t, err)
+		for _, level := range []Level{Backward, Forward, Full} {
+			strict, err := Compatible(level, format.CheckOptions{}, c.kind, schema, earlier[:last])
+			testutil.Must(t, err)
+			got, _, _ := strings.Cut(strings.Join(strict.Problems, " "), " ")
+			if got != c.want {
+				t.Errorf("%s after %q: %q, want %q", level, c.history, strict.Problems, c.want)
+			}
+			lenient, err := Compatible(level, format.CheckOptions{Lenient: true}, c.kind, schema, earlier[:last])
+			if err != nil || len(lenient.Problems) > 0 {
+				t.Errorf("%s with LENIENT after %q: %q, %v", level, c.history, lenient.Problems, err)
 			}
 		}
 	}

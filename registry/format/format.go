@@ -93,6 +93,9 @@ type CheckOptions struct {
 	WriterIsNew bool
 	// Latest is the subject's latest version, or nil. It shows what was removed since an older one.
 	Latest Schema
+	// OnlyValues is for two versions that need not be compatible. The verdict then has only Altered,
+	// with all values that the reader could get wrong without an error.
+	OnlyValues bool
 }
 
 // Verdict is the result of a compatibility check.

@@ -1,6 +1,7 @@
 package avro
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,8 +23,7 @@ const (
 )
 
 // reporter is the second pass. It visits either the pairs that are not readable, for problems, or
-// those that are, for altered values. A named type is reported once, at the first path that
-// reaches it.
+// all pairs, for altered values. A named type is reported once, at the first path that reaches it.
 type reporter struct {
 	*resolver
 	forValues bool
@@ -33,13 +33,13 @@ type reporter struct {
 	findings []format.Problem
 }
 
-func (r *resolver) verdict(root pair, readable bool) (format.Verdict, error) {
-	second := reporter{resolver: r, forValues: readable, visited: map[pair]bool{}}
+func (r *resolver) verdict(root pair, forValues bool) (format.Verdict, error) {
+	second := reporter{resolver: r, forValues: forValues, visited: map[pair]bool{}}
 	second.visit(root, "")
 	switch {
-	case readable && r.err == nil:
+	case forValues && r.err == nil:
 		return format.Verdict{Altered: second.findings}, nil
-	case !readable && len(second.findings) > 0:
+	case !forValues && len(second.findings) > 0:
 		return format.Verdict{Problems: second.findings}, nil
 	case r.err == nil:
 		panic("avro: a refusal has no cause")
@@ -62,6 +62,13 @@ func (r *reporter) add(rule, detail string, arguments ...any) {
 	r.findings = append(r.findings, format.Problem{Rule: rule, Path: path, Detail: fmt.Sprintf(detail, arguments...)})
 }
 
+// refuse adds a difference on which a reader fails, and which therefore alters no value.
+func (r *reporter) refuse(rule, detail string, arguments ...any) {
+	if !r.forValues {
+		r.add(rule, detail, arguments...)
+	}
+}
+
 // place names the innermost field of the path.
 func (r *reporter) place() string {
 	for _, part := range slices.Backward(r.path) {
@@ -82,7 +89,7 @@ func (r *reporter) enter(part string) (leave func()) {
 }
 
 func (r *reporter) visit(p pair, part string) {
-	if r.isFull() || r.visited[p] || r.readable(p) != r.forValues || r.err != nil {
+	if r.isFull() || r.visited[p] || r.readable(p) && !r.forValues || r.err != nil {
 		return
 	}
 	if !p.reader.Kind.IsPrimitive() && !p.writer.Kind.IsPrimitive() {
@@ -96,8 +103,8 @@ func (r *reporter) visit(p pair, part string) {
 		}
 	case p.reader.Kind == avroschema.Union:
 		r.union(p)
-	case p.reader.Kind != p.writer.Kind && !r.forValues:
-		r.add(typeMismatch, "In %s, the reader's %s cannot read the writer's %s.",
+	case p.reader.Kind != p.writer.Kind && !r.readable(p):
+		r.refuse(typeMismatch, "In %s, the reader's %s cannot read the writer's %s.",
 			r.place(), p.reader.Describe(), p.writer.Describe())
 	case p.reader.Kind == avroschema.Array:
 		r.visit(pair{p.reader.Parts[0], p.writer.Parts[0]}, "[]")
@@ -114,7 +121,7 @@ func (r *reporter) union(p pair) {
 	closest := r.closestBranch(p)
 	if r.forValues {
 		if closest == nil || !r.readable(pair{closest, p.writer}) {
-			closest = r.branchFor(p)
+			closest = cmp.Or(r.branchFor(p), closest)
 		}
 		if closest != nil {
 			r.visit(pair{closest, p.writer}, "")
@@ -153,19 +160,20 @@ func (r *reporter) named(p pair) {
 		defer r.enter(p.reader.Name.Simple)()
 	}
 	if !r.namesMatch(p) {
-		r.add(nameMismatch, "In %s, the reader's %s has another name than the writer's %s, and lacks an alias for it.",
+		r.refuse(nameMismatch, "In %s, the reader's %s has another name than the writer's %s, and lacks an alias for it.",
 			r.place(), p.reader.Describe(), p.writer.Describe())
 	}
 	switch p.reader.Kind {
 	case avroschema.Fixed:
 		if p.reader.SizeBytes != p.writer.SizeBytes {
-			r.add(fixedSizeMismatch, "In %s, the reader's %s has %d bytes, and the writer's has %d.",
+			r.refuse(fixedSizeMismatch, "In %s, the reader's %s has %d bytes, and the writer's has %d.",
 				r.place(), p.reader.Describe(), p.reader.SizeBytes, p.writer.SizeBytes)
+			return
 		}
 		r.values(p)
 	case avroschema.Enum:
 		if first, count := r.missingSymbols(p); count > 0 {
-			r.add(missingEnumSymbols, "In %s, the reader's %s has no default, and lacks the writer's symbols %s.",
+			r.refuse(missingEnumSymbols, "In %s, the reader's %s has no default, and lacks the writer's symbols %s.",
 				r.place(), p.reader.Describe(), someOf(first, count))
 		}
 	default:
@@ -193,10 +201,10 @@ func (r *reporter) field(field *avroschema.Field, writer *avroschema.Type) {
 	defer r.enter(part)()
 	switch {
 	case second != nil:
-		r.add(ambiguousAlias, "With its aliases, the reader's field %.200q matches both %.200q and %.200q of the writer's %s.",
+		r.refuse(ambiguousAlias, "With its aliases, the reader's field %.200q matches both %.200q and %.200q of the writer's %s.",
 			field.Name, source.Name, second.Name, writer.Describe())
 	case field.Default == nil:
-		r.add(missingDefault, "The reader's field %.200q has no default, and the writer's %s lacks it.",
+		r.refuse(missingDefault, "The reader's field %.200q has no default, and the writer's %s lacks it.",
 			field.Name, writer.Describe())
 	}
 }

@@ -36,8 +36,7 @@ type resolver struct {
 	err     error
 }
 
-// CanRead ignores the options, which are for the other formats.
-func (s *schema) CanRead(writer format.Schema, _ format.CheckOptions) (format.Verdict, error) {
+func (s *schema) CanRead(writer format.Schema, o format.CheckOptions) (format.Verdict, error) {
 	other, ok := writer.(*schema)
 	if !ok {
 		return format.Verdict{}, errors.New("the writer's schema is not an Avro schema")
@@ -49,7 +48,7 @@ func (s *schema) CanRead(writer format.Schema, _ format.CheckOptions) (format.Ve
 		return format.Verdict{}, r.err
 	}
 	r.steps = 0 // the second pass repeats a part of the first
-	return r.verdict(root, readable)
+	return r.verdict(root, readable || o.OnlyValues)
 }
 
 // spend reports whether the check may go on.

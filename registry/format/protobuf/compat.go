@@ -20,6 +20,7 @@ type comparison struct {
 	// latest is the subject's latest version. It is empty if that is not known.
 	latest      *model
 	writerIsNew bool
+	onlyValues  bool
 
 	seen      map[pair]bool
 	pending   []pair
@@ -36,7 +37,7 @@ func (s *schema) CanRead(writer format.Schema, o format.CheckOptions) (format.Ve
 	}
 	r, w := s.model, other.model
 	c := comparison{
-		reader: r, writer: w, latest: &model{}, writerIsNew: o.WriterIsNew,
+		reader: r, writer: w, latest: &model{}, writerIsNew: o.WriterIsNew, onlyValues: o.OnlyValues,
 		seen: map[pair]bool{}, seenEnums: map[[2]*enum]bool{},
 	}
 	if latest, ok := o.Latest.(*schema); ok {
@@ -81,7 +82,18 @@ func addFinding(list []format.Problem, rule, path, detail string, args []any) []
 }
 
 func (c *comparison) refuse(rule, path, detail string, args ...any) {
-	c.Problems = addFinding(c.Problems, rule, path, detail, args)
+	if !c.onlyValues {
+		c.Problems = addFinding(c.Problems, rule, path, detail, args)
+	}
+}
+
+// misread adds a problem on which a reader need not fail: it gets another value, or none.
+func (c *comparison) misread(rule, path, detail string, args ...any) {
+	if c.onlyValues {
+		c.alter(rule, path, detail, args...)
+	} else {
+		c.refuse(rule, path, detail, args...)
+	}
 }
 
 func (c *comparison) alter(rule, path, detail string, args ...any) {
@@ -149,7 +161,7 @@ func (c *comparison) types(path string, of, r, w *field) bool {
 		}
 		return true
 	}
-	c.refuse(rule, path, differs, of, r.typeName(), w.typeName())
+	c.misread(rule, path, differs, of, r.typeName(), w.typeName())
 	return false
 }
 
@@ -199,7 +211,7 @@ func (c *comparison) labels(path string, r, w *field) {
 	case r.label == w.label:
 	case w.label != protoreflect.Repeated && (!w.hasLabel || !r.hasLabel):
 	case r.message == nil && wireGroup(r.kind) != protoreflect.BytesKind:
-		c.refuse("FIELD_NUMERIC_LABEL_CHANGED", path, differs, r, r.label, w.label)
+		c.misread("FIELD_NUMERIC_LABEL_CHANGED", path, differs, r, r.label, w.label)
 	case w.label == protoreflect.Repeated:
 		c.alter("FIELD_NO_LONGER_REPEATED", path, differs+" The reader gets one value for the whole list.",
 			r, r.label, w.label)
@@ -257,7 +269,7 @@ func (c *comparison) movedToOneofs(reader, writer *message) {
 		if existing[r.oneof] {
 			rule = "FIELD_MOVED_TO_EXISTING_ONEOF"
 		}
-		c.refuse(rule, reader.path(r),
+		c.misread(rule, reader.path(r),
 			"The reader has the fields %v and %v in the oneof %s, and the writer can set both.", r, other, r.oneof)
 	}
 }
