@@ -17,7 +17,8 @@ import (
 // Protobuf version must also have each message at the position that the sender's records name. A
 // request is tried in up to three forms:
 //
-//  1. As it would be stored.
+//  1. As it would be stored. With normalize, the text that v0.7.0 has stored comes first, so that its
+//     producers keep their id.
 //  2. With the positions that its text declares, if a map or a group has none there. Java's print puts
 //     those before the messages, so such a text does not tell how its sender counts. This form finds a
 //     version from another registry, which has given the id to that text. In a lookup it finds any,
@@ -41,7 +42,9 @@ func keysOf(schema format.Schema) *state.Keys {
 // sentText is what a candidate keeps of its text before that is replaced.
 type sentText struct {
 	// declared is nil unless the text may be Java's print.
-	declared          *state.Keys
+	declared *state.Keys
+	// sorted is nil unless an earlier release would have stored another normalized text.
+	sorted            *state.Keys
 	reduced           string
 	mayStayUnreadable bool
 }
@@ -51,6 +54,15 @@ func (c *candidate) noteSent() {
 	c.sent = sentText{reduced: variants.Reduced, mayStayUnreadable: variants.MayStayUnreadable}
 	if variants.MayBeReprint {
 		c.sent.declared = c.parsed.keys
+	}
+	if !c.Normalize || variants.Sorted == nil {
+		return
+	}
+	if text := variants.Sorted(); text != c.parsed.Normalized() {
+		sorted := *c.parsed.keys
+		sorted.Identity = sha256.Sum256([]byte(text))
+		sorted.Content = sorted.Identity
+		c.sent.sorted = &sorted
 	}
 }
 
@@ -74,6 +86,11 @@ type form struct {
 
 // find returns the version of the subject that has the parsed schema, or nil.
 func (c *candidate) find(how search) (*state.Version, error) {
+	if c.sent.sorted != nil {
+		if version, err := c.findForm(form{Keys: c.sent.sorted}, how); version != nil || err != nil {
+			return version, err
+		}
+	}
 	version, err := c.findForm(form{Keys: c.parsed.keys}, how)
 	if version == nil && err == nil && c.sent.declared != nil {
 		version, err = c.findForm(form{Keys: c.sent.declared, isDeclared: true}, how)

@@ -19,6 +19,10 @@ type Variants struct {
 	// nothing would be dropped.
 	Reduced string
 
+	// Sorted returns what releases up to v0.7.0 stored for normalize=true. It is nil in a format where
+	// that is Schema.Normalized.
+	Sorted func() string
+
 	// Unreadable names the part of Text on which Java's parser fails, and is empty if it does not.
 	Unreadable string
 	// MayStayUnreadable is set if the sender has no other way to write the schema.

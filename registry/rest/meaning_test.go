@@ -39,6 +39,47 @@ func TestChangeThatAltersValuesNeedsLenient(t *testing.T) {
 		POST /subjects/s/versions {"id":8,"version":2,NARROW} => {"id":8}`))
 }
 
+func TestValuesAreNotAlteredInSteps(t *testing.T) {
+	t.Parallel()
+	message := func(fields string) string { return protobufMembers(`syntax = "proto3"; message M {` + fields + `}`) }
+	r := newRegistry(t)
+	// Older versions of another type, or that nobody can parse, block nothing.
+	for i, members := range []string{`"schema":"\"int\""`, protobufMembers("message {")} {
+		r.Log.Append(state.Record{
+			Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":"s","version":%d,"magic":1}`, i+1),
+			Value: fmt.Appendf(nil, `{"id":%d,%s}`, i+1, members),
+		})
+	}
+	r.run(strings.NewReplacer("PAYEE", message("string payee = 1;"), "EMPTY", message(""), "NOTE", message("string note = 1;")).Replace(`
+		PUT /config {"compatibility":"NONE"} => {}
+		POST /subjects/s/versions {PAYEE} => {"version":3}
+		PUT /config {"compatibility":"BACKWARD"} => {}
+		POST /subjects/s/versions {EMPTY} => {"version":4}
+		POST /subjects/s/versions {NOTE} => !409 version 3
+		POST /compatibility/subjects/s/versions {NOTE} => {"is_compatible":false}
+		POST /compatibility/subjects/s/versions/latest {NOTE} => {"is_compatible":false}
+		POST /compatibility/subjects/s/versions/4 {NOTE} => {"is_compatible":true}
+		DELETE /subjects/s/versions/3 => 3
+		POST /subjects/s/versions {NOTE} => {"version":5}`))
+}
+
+func TestNormalizeFindsWhatConfluentFinds(t *testing.T) {
+	t.Parallel()
+	avro := func(doc, value string) string {
+		return fmt.Sprintf(`"schema":%q`, `{"type":"record","name":"R",`+doc+`"fields":[{"name":"f","type":"double","default":`+value+`}]}`)
+	}
+	newRegistry(t).run(strings.NewReplacer("NORMAL", avro("", "1.0"), "WRITTEN", avro(`"doc":"",`, "1")).Replace(`
+		POST /subjects/s/versions {NORMAL} => {"id":1}
+		POST /subjects/s?normalize=true {WRITTEN} => {"id":1}
+		POST /subjects/s/versions?normalize=true {WRITTEN} => {"id":1,"version":1}
+		POST /subjects/other/versions?normalize=true {WRITTEN} => {"id":1,NORMAL}
+		# Up to v0.7.0, normalize=true stored this text too. Its producers keep their id.
+		POST /subjects/s/versions {WRITTEN} => {"id":2,WRITTEN}
+		POST /subjects/s/versions?normalize=true {WRITTEN} => {"id":2}
+		POST /subjects/s?normalize=true {WRITTEN} => {"id":2}
+		POST /subjects/s?normalize=true {NORMAL} => {"id":1}`))
+}
+
 // parcel has a message after a map, as v0.6.0 printed it. parcelWithEntry is how it is stored.
 const (
 	parcel = `syntax = "proto3";

@@ -83,7 +83,7 @@ func (s *schema) printForms() (err error) {
 	if s.text, err = s.print(style{}); err != nil {
 		return err
 	}
-	s.normalized, err = s.print(style{sorted: true})
+	s.normalized, err = s.print(style{sorted: true, normal: true})
 	s.heapBytes += int64(len(s.text) + len(s.normalized))
 	return err
 }
@@ -91,19 +91,24 @@ func (s *schema) printForms() (err error) {
 func (s *schema) Text() string       { return s.text }
 func (s *schema) Normalized() string { return s.normalized }
 
+func (s *schema) sorted() string {
+	text, _ := s.print(style{sorted: true}) // it is as deep as Text
+	return text
+}
+
 func (s *schema) AsSenderCounts(format.Sender) string { return s.Text() }
 func (s *schema) Identity() string                    { return s.text }
 func (s *schema) Bytes() int64                        { return s.heapBytes }
 
-// Variants is empty, because the text is what Java prints.
-func (s *schema) Variants() format.Variants { return format.Variants{} }
+// Variants has no other print, because the text is what Java prints.
+func (s *schema) Variants() format.Variants { return format.Variants{Sorted: s.sorted} }
 
 // LookupKey has the referenced types inside, because generated classes send that form.
 func (s *schema) LookupKey() string {
-	key, err := s.print(style{sorted: true, withoutJavaString: true, resolved: true})
+	key, err := s.print(style{sorted: true, normal: true, forLookup: true, resolved: true})
 	if err != nil {
 		// That form is too deep to be sent. This one is at most as deep as the text.
-		key, _ = s.print(style{sorted: true, withoutJavaString: true})
+		key, _ = s.print(style{sorted: true, normal: true, forLookup: true})
 	}
 	return key
 }

@@ -155,6 +155,37 @@ func TestNormalizedAndLookupKey(t *testing.T) {
 	}
 }
 
+// The wanted texts are those of AvroSchema.normalize in Confluent's client 7.5.3, except where noted.
+func TestNormalizedAsByConfluent(t *testing.T) {
+	t.Parallel()
+	field := func(members string) string {
+		return `{"type":"record","name":"R","fields":[{"name":"f",` + members + `}]}`
+	}
+	const inner = `"type":{"type":"record","name":"I","fields":[{"name":"z","type":"double"},{"name":"a","type":"int"}]}`
+	for sent, want := range map[string]string{
+		`"type":{"type":"enum","name":"E","doc":"","symbols":["A"]}`:       `"type":{"type":"enum","name":"E","symbols":["A"]}`,
+		`"type":{"type":"error","name":"E","doc":" ","fields":[]}`:         `"type":{"type":"record","name":"E","doc":" ","fields":[]}`,
+		`"type":"int","doc":"","default":1`:                                `"type":"int","doc":"","default":1`,
+		`"type":"double","default":10000000`:                               `"type":"double","default":1.0E7`,
+		`"type":"double","default":"NaN"`:                                  `"type":"double","default":"NaN"`,
+		`"type":"float","default":3.14159265358979`:                        `"type":"float","default":3.1415927`,
+		`"type":["double","null"],"default":1`:                             `"type":["double","null"],"default":1.0`,
+		`"type":{"type":"map","values":"float"},"default":{"b":1,"a":0.1}`: `"type":{"type":"map","values":"float"},"default":{"a":0.1,"b":1.0}`,
+		inner + `,"default":{"z":1,"a":2}`:                                 inner + `,"default":{"a":2,"z":1.0}`,
+		// Confluent drops this default, which readers may need.
+		`"type":["null","string"],"default":"a"`: `"type":["null","string"],"default":"a"`,
+	} {
+		s := mustParse(t, field(sent))
+		if s.Normalized() != field(want) || s.LookupKey() != mustParse(t, field(want)).LookupKey() {
+			t.Errorf("%s is normalized to %s", sent, s.Normalized())
+		}
+	}
+	optional := field(`"type":["null","string"]`)
+	if key := mustParse(t, field(`"type":["null","string"],"default":"a"`)).LookupKey(); key != optional {
+		t.Errorf("a lookup with the key %s misses what Confluent has stored", key)
+	}
+}
+
 func TestReferences(t *testing.T) {
 	t.Parallel()
 	common := record("Common", `"int"`)

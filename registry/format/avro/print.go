@@ -2,6 +2,7 @@ package avro
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -15,8 +16,12 @@ import (
 type style struct {
 	// sorted orders properties, aliases and the members of objects by name.
 	sorted bool
-	// withoutJavaString drops the property that Java's code generator adds to strings and maps.
-	withoutJavaString bool
+	// normal adds the rest of Confluent's normalization, as far as it keeps a schema's meaning. It drops
+	// the empty doc of a type, prints an error as a record, and a default with the precision of its type.
+	normal bool
+	// forLookup drops the property that Java's code generator adds to strings and maps. It also drops
+	// what Confluent's normalization loses: the other defaults of a union that begins with null.
+	forLookup bool
 	// resolved prints the definitions of referenced types, which otherwise stay names.
 	resolved bool
 }
@@ -110,7 +115,7 @@ func (p *printer) aliases(aliases []string) {
 }
 
 func (p *printer) isDropped(property *jsontree.Value) bool {
-	return p.withoutJavaString && property.Name == "avro.java.string"
+	return p.forLookup && property.Name == "avro.java.string"
 }
 
 func (p *printer) properties(properties []*jsontree.Value) {
@@ -194,7 +199,7 @@ func (p *printer) definition(t *avroschema.Type, namespace string) {
 	p.printedNames[t.Name] = true
 	p.open('{')
 	kind := t.Kind.String()
-	if t.IsError {
+	if t.IsError && !p.normal {
 		kind = "error"
 	}
 	p.textMember("type", kind)
@@ -202,7 +207,9 @@ func (p *printer) definition(t *avroschema.Type, namespace string) {
 	if t.Name.Namespace != namespace {
 		p.textMember("namespace", t.Name.Namespace)
 	}
-	p.member("doc", t.Doc)
+	if t.Doc != nil && (t.Doc.Text != "" || !p.normal) {
+		p.member("doc", t.Doc)
+	}
 	switch t.Kind {
 	case avroschema.Fixed:
 		p.key("size")
@@ -231,7 +238,7 @@ func (p *printer) fields(record *avroschema.Type) {
 		p.key("type")
 		p.schema(field.Type, record.Name.Namespace)
 		p.member("doc", field.Doc)
-		p.member("default", field.Default)
+		p.member("default", p.defaultOf(field))
 		if field.Order != "" {
 			p.textMember("order", field.Order)
 		}
@@ -240,4 +247,56 @@ func (p *printer) fields(record *avroschema.Type) {
 		p.close('}')
 	}
 	p.close(']')
+}
+
+func (p *printer) defaultOf(field avroschema.Field) *jsontree.Value {
+	switch {
+	case field.Default == nil || !p.normal:
+		return field.Default
+	case p.forLookup && firstBranch(field.Type).Kind == avroschema.Null && field.Default.Kind != jsontree.Null:
+		return nil
+	}
+	return withFloats(field.Default, field.Type)
+}
+
+// firstBranch returns the type by which Java reads a default.
+func firstBranch(t *avroschema.Type) *avroschema.Type {
+	if t.Kind == avroschema.Union && len(t.Parts) > 0 {
+		return t.Parts[0]
+	}
+	return t
+}
+
+// withFloats returns a copy of a default in which each float or double is written as one.
+func withFloats(v *jsontree.Value, t *avroschema.Type) *jsontree.Value {
+	t = firstBranch(t)
+	typed := *v
+	if v.Kind == jsontree.Number && (t.Kind == avroschema.Float || t.Kind == avroschema.Double) {
+		typed.Text = floatLiteral(v.Text, t.Kind)
+	}
+	typed.Items = slices.Clone(v.Items)
+	for i, item := range v.Items {
+		switch t.Kind {
+		case avroschema.Array, avroschema.Map:
+			typed.Items[i] = withFloats(item, t.Parts[0])
+		case avroschema.Record:
+			if at, ok := t.Positions[item.Name]; ok {
+				typed.Items[i] = withFloats(item, t.Fields[at].Type)
+			}
+		}
+	}
+	return &typed
+}
+
+// floatLiteral keeps a literal that is no finite number of the kind.
+func floatLiteral(literal string, kind avroschema.Kind) string {
+	value, err := strconv.ParseFloat(avroschema.JavaStyle.Number(literal), 64)
+	bits := 64
+	if kind == avroschema.Float {
+		value, bits = float64(float32(value)), 32
+	}
+	if err != nil || math.IsInf(value, 0) {
+		return literal
+	}
+	return strconv.FormatFloat(value, 'E', -1, bits)
 }
