@@ -226,7 +226,9 @@ func (b *Broker) handleProduce(request *codec.Request) {
 	}
 	o := newProduceOperation()
 	o.broker, o.request, o.version, o.acks, o.timeoutMs = b, request, request.Version, view.Acks, view.TimeoutMs
-	o.options = logstore.AppendOptions{Loop: request.Loop, AwaitsCommit: view.Acks == -1}
+	o.options = logstore.AppendOptions{
+		Loop: request.Loop, AwaitsCommit: view.Acks == -1, AcknowledgesEarly: view.Acks == 1,
+	}
 	transactional := o.fill(&view)
 	switch refusal := o.refusal(&view, transactional); {
 	case refusal != nil:

@@ -196,7 +196,7 @@ func TestListOffsetsCoversWhatWasAppendedBefore(t *testing.T) {
 	c := testConnection()
 	for i := range int64(200) {
 		request := produceOne(t, b, 9, 1, "t", 0, testBatch("v"))
-		send(t, b, c, request)
+		receive[*kmsg.ProduceResponse](t, request, send(t, b, c, request))
 		query := listOffsetsOf(4, "t", offsetQuery{partition: 0, timestamp: timestampLatest, currentEpoch: -1})
 		if got := listOffsetsNow(t, b, query)[0].Offset; got != i+1 {
 			t.Fatalf("the end offset after %d appends is %d", i+1, got)

@@ -158,6 +158,9 @@ func (s *Store) markClean(d *logDir, ends *checkpoint.Offsets) error {
 	if err := s.writeCheckpoints(d, nil); err != nil {
 		return err
 	}
+	if err := d.ClearEarlyAcks(); err != nil {
+		return err
+	}
 	if err := ends.Write(s.fs, d.path, layout.EndStateName); err != nil {
 		return err
 	}

@@ -40,6 +40,12 @@ func (s *Store) recoverDir(ctx context.Context, d *logDir) (count int, err error
 	if err := s.checkJournalDamage(d, st.Journal, tasks); err != nil {
 		return 0, err
 	}
+	if err := d.RecoverEarlyAcks(tasks, st.Clean); err != nil {
+		if st.Journal != nil {
+			err = errors.Join(err, st.Journal.Close())
+		}
+		return 0, err
+	}
 	for _, path := range deleted {
 		s.janitor.Remove(path)
 	}

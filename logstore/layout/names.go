@@ -61,6 +61,8 @@ const (
 	RepairName = "kaas-repair"
 	// SettingsName has the settings that were last in force. Ours.
 	SettingsName = "kaas-settings"
+	// EarlyAcksName lists the topics whose offsets clients may learn before the commit. Ours.
+	EarlyAcksName = "kaas-early-acks"
 	// SchemaIDsName is the directory with the highest schema ids. Ours.
 	SchemaIDsName = "kaas-schema-ids"
 	// RestoreNoteName says when the volume was last restored. Ours.
@@ -88,7 +90,7 @@ var OwnNames = map[string]bool{
 	HighWatermarkName: true, EndStateName: true, checkpoint.ProducerIDsName: true, ResourcesName: true, TrashName: true,
 	CleanedToName: true, journal.Names[0]: true, journal.Names[1]: true, "bootstrap.checkpoint": true, KnownDirsName: true, ProbeName: true,
 	LocalResourcesName: true, InventoryName: true, KubernetesName: true, IncomingName: true, FenceName: true, SizesName: true,
-	KafkaMetadataName: true, ImportedMetadataName: true, SupersedesName: true, RestoreNoteName: true,
+	EarlyAcksName: true, KafkaMetadataName: true, ImportedMetadataName: true, SupersedesName: true, RestoreNoteName: true,
 	SettingsName: true, SchemaIDsName: true, journal.SummariesName: true,
 }
 

@@ -45,6 +45,8 @@ type AppendOptions struct {
 	// AwaitsCommit says that nobody is told of the records before WhenCommitted has answered, as with
 	// acks=all. They need not outlive the process until then, so they may be buffered in memory.
 	AwaitsCommit bool
+	// AcknowledgesEarly says that the producer is told the offsets at once, as with acks=1.
+	AcknowledgesEarly bool
 	// NoWait is for event loops, and returns ErrWouldBlock instead of a likely wait for the volume.
 	// The caller has just checked the batches, so that time is taken for the time of the append.
 	NoWait bool
@@ -164,6 +166,9 @@ func (a *appendOp) run() (result AppendResult, err error) {
 	a.config = l.Config()
 	if !a.route() {
 		return AppendResult{}, ErrWouldBlock
+	}
+	if err := a.announceEarlyAck(); err != nil {
+		return AppendResult{}, err
 	}
 	contain.Point("append", l.Topic)
 	a.nowMs = a.CheckedMs

@@ -33,6 +33,7 @@ type LogDir struct {
 	PollsWriteBack bool
 
 	env        *Env
+	earlyAcks  earlyAcks
 	appends    chan struct{} // one element for each blocking append in progress
 	progressMs atomic.Int64  // when one of them last began or returned
 

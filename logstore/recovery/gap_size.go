@@ -24,6 +24,9 @@ const (
 	idleGapOffsets = 10_000
 	// unknownLossOffsets is the most that is allowed for a loss whose rate or duration is unknown.
 	unknownLossOffsets = 100_000_000
+	// maxUnsyncedMs is the longest that a record stays unsynced. The kernel writes it after about
+	// 30 s, and a checkpoint after a minute.
+	maxUnsyncedMs = 120_000
 	// maxGapOffsets keeps a wrong clock from using up the offsets.
 	maxGapOffsets = 1 << 48
 
@@ -49,19 +52,22 @@ type KeptLog struct {
 }
 
 // gapOffsets returns how many offsets the log may have given out since its last record.
-func (k KeptLog) gapOffsets(gaps offsetgap.List, nowMs int64) (int64, error) {
+func (k KeptLog) gapOffsets(gaps Gaps, nowMs int64) (int64, error) {
 	first, bytes := len(k.Segments), int64(0)
 	for first > 0 && len(k.Segments)-first < measuredSegments && bytes < measuredBytes {
 		first--
 		bytes += k.Segments[first].SizeBytes
 	}
-	history := writeHistory{gaps: gaps}
+	history := writeHistory{gaps: gaps.List()}
 	for _, g := range k.Segments[first:] {
 		stat, err := k.FS.Stat(layout.SegmentFile(k.Dir, g.BaseOffset, layout.LogSuffix))
 		if err != nil {
 			return 0, err
 		}
 		history.addSegment(g, k.timeEntries(g), stat.ModifiedMs)
+	}
+	if gaps.OnlyUnsynced {
+		nowMs = min(nowMs, history.lastRecordMs+maxUnsyncedMs)
 	}
 	return history.gapOffsets(k.EndOffset, nowMs), nil
 }

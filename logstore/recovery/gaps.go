@@ -33,6 +33,8 @@ const GapsName = "kaas-gaps"
 type Gaps struct {
 	// Due says that a gap has yet to be placed.
 	Due bool
+	// OnlyUnsynced says of that gap that the log has lost only records that were never synced.
+	OnlyUnsynced bool
 	// LeaderEpoch is the least epoch of the log.
 	LeaderEpoch int32
 	// Ranges ascend, and are the offsets that need not be in any segment. Only transaction markers
@@ -43,11 +45,11 @@ type Gaps struct {
 // Placed returns the gaps with one that begins at the log end and exceeds the loss. The lost records
 // began at the end of a gap that the log has not passed, if there is one.
 func (g Gaps) Placed(log KeptLog, nowMs int64) (Gaps, error) {
-	size, err := log.gapOffsets(g.List(), nowMs)
+	size, err := log.gapOffsets(g, nowMs)
 	if err != nil {
 		return g, err
 	}
-	g.Due = false
+	g.Due, g.OnlyUnsynced = false, false
 	return g.With(log.LogStart, log.EndOffset, max(log.EndOffset, g.ResumeAt())+size), nil
 }
 
@@ -130,7 +132,10 @@ func (g Gaps) List() (list offsetgap.List) {
 // Encode returns the contents of the file.
 func (g Gaps) Encode() []byte {
 	numbers := []int64{0, int64(g.LeaderEpoch)}
-	if g.Due {
+	switch {
+	case g.Due && g.OnlyUnsynced:
+		numbers[0] = 2
+	case g.Due:
 		numbers[0] = 1
 	}
 	for _, r := range g.Ranges {
@@ -145,7 +150,7 @@ func DecodeGaps(content []byte) (Gaps, error) {
 	if err != nil {
 		return Gaps{Due: true}, err
 	}
-	g := Gaps{Due: n[0] != 0, LeaderEpoch: int32(n[1])}
+	g := Gaps{Due: n[0] != 0, OnlyUnsynced: n[0] == 2, LeaderEpoch: int32(n[1])}
 	for rest := n[2:]; len(rest) >= 2; rest = rest[2:] {
 		g.Ranges = append(g.Ranges, Range{From: rest[0], To: rest[1]})
 	}
@@ -177,7 +182,13 @@ func (g Gaps) Write(fsys vfs.FS, dir string) error {
 // the evidence of the loss is gone.
 //
 // The coordinators' logs get none, because no client keeps a position in them.
-func NoteGap(fsys vfs.FS, dir, topic string) error {
+func NoteGap(fsys vfs.FS, dir, topic string) error { return noteDue(fsys, dir, topic, false) }
+
+// NoteUnsyncedGap is NoteGap for a log that has lost only records that were never synced. That
+// bounds the gap, however long the log was idle or the broker away.
+func NoteUnsyncedGap(fsys vfs.FS, dir, topic string) error { return noteDue(fsys, dir, topic, true) }
+
+func noteDue(fsys vfs.FS, dir, topic string, onlyUnsynced bool) error {
 	if slices.Contains(coordinatorTopics, topic) {
 		return nil
 	}
@@ -185,6 +196,7 @@ func NoteGap(fsys vfs.FS, dir, topic string) error {
 	if err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
 		return err
 	}
+	g.OnlyUnsynced = onlyUnsynced && (g.OnlyUnsynced || !g.Due)
 	g.Due = true
 	return g.Write(fsys, dir)
 }

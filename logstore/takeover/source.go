@@ -108,6 +108,9 @@ func (s *Source) readState(outdated *volume.State) (*volume.State, error) {
 		// The inventory counts records that only the journal has, so it must not be the newer of the two.
 		state = volume.ReadCheckpoints(s.fs, s.logger, s.dir)
 		state.Journal, err = journal.ReadSealed(s.fs, s.cached, s.dir, entries, s.memory)
+		if err == nil && has(entries, layout.EarlyAcksName) {
+			state.EarlyAcks, err = volume.ReadEarlyAcks(s.fs, s.dir)
+		}
 		if !errors.Is(err, journal.ErrChanged) && !vfs.IsAbsent(err) {
 			break
 		}

@@ -264,15 +264,26 @@ func (st *staging) build(o original) error {
 	if err := st.writeMetadata(o); err != nil {
 		return err
 	}
-	if o.inPlace && st.journalIsDamaged() {
-		if err := recovery.NoteGap(st.fs, st.path, st.Key.Topic); err != nil {
-			return err
-		}
+	if err := st.noteGap(o); err != nil {
+		return err
 	}
 	if err := st.write(layout.HandoverName, st.handover.Encode()); err != nil {
 		return err
 	}
 	return st.fs.SyncDir(st.path)
+}
+
+// noteGap makes a gap due if the holder may have given out offsets that the copy lacks.
+func (st *staging) noteGap(o original) error {
+	switch {
+	case !o.inPlace:
+		return nil
+	case st.journalIsDamaged():
+		return recovery.NoteGap(st.fs, st.path, st.Key.Topic)
+	case st.state.EarlyAcks != nil && st.state.EarlyAcks.Has(st.Key.Topic):
+		return recovery.NoteUnsyncedGap(st.fs, st.path, st.Key.Topic)
+	}
+	return nil
 }
 
 // gatherEvidence fills in the handover and returns the highest offset below which the files are known to

@@ -158,6 +158,7 @@ type State struct {
 	Ends           map[checkpoint.Key][]int64 // EndNumbers each, or 4 from an earlier version; only if clean
 	Listed         map[checkpoint.Key]Listed  // of the inventory
 	Journal        *journal.Contents          // of the commit journal; nil: there is none
+	EarlyAcks      *EarlyAcks                 // only of a sealed directory; nil: there are none
 }
 
 // ReadState reads the checkpoints and takes the clean mark away, durably: from here on a crash is a crash. Unreadable
