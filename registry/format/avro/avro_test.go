@@ -163,15 +163,18 @@ func TestNormalizedAsByConfluent(t *testing.T) {
 	}
 	const inner = `"type":{"type":"record","name":"I","fields":[{"name":"z","type":"double"},{"name":"a","type":"int"}]}`
 	for sent, want := range map[string]string{
-		`"type":{"type":"enum","name":"E","doc":"","symbols":["A"]}`:       `"type":{"type":"enum","name":"E","symbols":["A"]}`,
-		`"type":{"type":"error","name":"E","doc":" ","fields":[]}`:         `"type":{"type":"record","name":"E","doc":" ","fields":[]}`,
-		`"type":"int","doc":"","default":1`:                                `"type":"int","doc":"","default":1`,
-		`"type":"double","default":10000000`:                               `"type":"double","default":1.0E7`,
-		`"type":"double","default":"NaN"`:                                  `"type":"double","default":"NaN"`,
-		`"type":"float","default":3.14159265358979`:                        `"type":"float","default":3.1415927`,
-		`"type":["double","null"],"default":1`:                             `"type":["double","null"],"default":1.0`,
-		`"type":{"type":"map","values":"float"},"default":{"b":1,"a":0.1}`: `"type":{"type":"map","values":"float"},"default":{"a":0.1,"b":1.0}`,
-		inner + `,"default":{"z":1,"a":2}`:                                 inner + `,"default":{"a":2,"z":1.0}`,
+		`"type":{"type":"enum","name":"E","doc":"","symbols":["A"]}`:                    `"type":{"type":"enum","name":"E","symbols":["A"]}`,
+		`"type":{"type":"error","name":"E","doc":" ","fields":[]}`:                      `"type":{"type":"record","name":"E","doc":" ","fields":[]}`,
+		`"type":"int","doc":"","default":1`:                                             `"type":"int","doc":"","default":1`,
+		`"type":"double","default":10000000`:                                            `"type":"double","default":1.0E7`,
+		`"type":"double","default":"NaN"`:                                               `"type":"double","default":"NaN"`,
+		`"type":"float","default":3.14159265358979`:                                     `"type":"float","default":3.1415927`,
+		`"type":["double","null"],"default":1`:                                          `"type":["double","null"],"default":1.0`,
+		`"type":{"type":"map","values":"float"},"default":{"b":1,"a":0.1}`:              `"type":{"type":"map","values":"float"},"default":{"a":0.1,"b":1.0}`,
+		inner + `,"default":{"z":1,"a":2}`:                                              inner + `,"default":{"a":2,"z":1.0}`,
+		`"type":{"type":"int","z":1,"a":1,"logicalType":"date"}`:                        `"type":{"type":"int","logicalType":"date","a":1,"z":1}`,
+		`"type":{"type":"int","logicalType":"own","a":1}`:                               `"type":{"type":"int","a":1,"logicalType":"own"}`,
+		`"type":{"type":"bytes","scale":2,"a":1,"precision":9,"logicalType":"decimal"}`: `"type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2,"a":1}`,
 		// Confluent drops this default, which readers may need.
 		`"type":["null","string"],"default":"a"`: `"type":["null","string"],"default":"a"`,
 	} {

@@ -17,7 +17,8 @@ type style struct {
 	// sorted orders properties, aliases and the members of objects by name.
 	sorted bool
 	// normal adds the rest of Confluent's normalization, as far as it keeps a schema's meaning. It drops
-	// the empty doc of a type, prints an error as a record, and a default with the precision of its type.
+	// the empty doc of a type, prints an error as a record, a logical type before the other properties,
+	// and a default with the precision of its type.
 	normal bool
 	// forLookup drops the property that Java's code generator adds to strings and maps. It also drops
 	// what Confluent's normalization loses: the other defaults of a union that begins with null.
@@ -118,15 +119,38 @@ func (p *printer) isDropped(property *jsontree.Value) bool {
 	return p.forLookup && property.Name == "avro.java.string"
 }
 
-func (p *printer) properties(properties []*jsontree.Value) {
+// properties prints those with the names in first before the others.
+func (p *printer) properties(properties []*jsontree.Value, first ...string) {
 	if p.sorted {
 		properties = jsontree.SortedByName(properties)
 	}
+	for _, name := range first {
+		p.member(name, jsontree.Find(properties, name))
+	}
 	for _, property := range properties {
-		if !p.isDropped(property) {
+		if !p.isDropped(property) && !slices.Contains(first, property.Name) {
 			p.member(property.Name, property)
 		}
 	}
+}
+
+// leading names the properties that the normal form has first. They are those of a logical type that
+// Java knows.
+func (p *printer) leading(t *avroschema.Type) []string {
+	if !p.normal {
+		return nil
+	}
+	name, _ := t.LogicalNames()
+	decimal, isDecimal := t.Decimal()
+	switch {
+	case name == "decimal" && isDecimal && decimal.Scale != 0:
+		return []string{"logicalType", "precision", "scale"}
+	case name == "decimal" && isDecimal:
+		return []string{"logicalType", "precision"}
+	case name == "uuid", t.Time() != nil, encodingOf(t) != "":
+		return []string{"logicalType"}
+	}
+	return nil
 }
 
 func (p *printer) schema(t *avroschema.Type, namespace string) {
@@ -162,7 +186,7 @@ func (p *printer) unnamedObject(t *avroschema.Type, namespace string) {
 		p.key("values")
 		p.schema(t.Parts[0], namespace)
 	}
-	p.properties(t.Properties)
+	p.properties(t.Properties, p.leading(t)...)
 	p.close('}')
 }
 
@@ -220,7 +244,7 @@ func (p *printer) definition(t *avroschema.Type, namespace string) {
 	default:
 		p.fields(t)
 	}
-	p.properties(t.Properties)
+	p.properties(t.Properties, p.leading(t)...)
 	aliases := make([]string, len(t.Aliases))
 	for i, alias := range t.Aliases {
 		aliases[i] = relative(alias, t.Name.Namespace)
