@@ -31,7 +31,6 @@ type fileOp struct {
 	data     []byte
 	truncate bool // to at
 	direct   bool
-	sent     int64 // bytes of data that WriteOut has covered
 }
 
 // kinds is how many outcomes an operation has that was not synced.

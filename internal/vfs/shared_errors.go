@@ -175,7 +175,7 @@ func (f *sharingFile) synced(err error) error {
 }
 
 func (f *sharingFile) Datasync() error               { return f.synced(f.File.Datasync()) }
-func (f *sharingFile) SyncWritten() error            { return f.synced(f.File.SyncWritten()) }
+func (f *sharingFile) SyncTo(end int64) error        { return f.synced(f.File.SyncTo(end)) }
 func (f *sharingFile) WriteOut(from, to int64) error { return f.synced(f.File.WriteOut(from, to)) }
 
 func (f *sharingFile) WriteSync(p []byte, off int64) error {

@@ -4,9 +4,13 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"kaas/internal/testkit/testutil"
 )
 
-func TestSyncWrittenCoversOnlyWhatWasSent(t *testing.T) {
+func TestSyncToLeavesLaterWrites(t *testing.T) {
 	t.Parallel()
 	m := NewRecording()
 	f, err := m.OpenFile("/a", Create)
@@ -15,7 +19,7 @@ func TestSyncWrittenCoversOnlyWhatWasSent(t *testing.T) {
 	}
 	_, first := f.WriteAt([]byte("sent"), 0)
 	_, second := f.WriteAt([]byte("later"), 4)
-	err = errors.Join(first, second, f.WriteOut(0, 2), f.WriteOut(2, 4), f.SyncWritten(), m.SyncDir("/"), f.Close())
+	err = errors.Join(first, second, f.WriteOut(0, 9), f.SyncTo(4), m.SyncDir("/"), f.Close())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +28,7 @@ func TestSyncWrittenCoversOnlyWhatWasSent(t *testing.T) {
 	}
 }
 
-func TestSyncWrittenCoversTheSentPartOfAWrite(t *testing.T) {
+func TestSyncToCoversAPartOfAWrite(t *testing.T) {
 	t.Parallel()
 	m := NewRecording()
 	f, err := m.OpenFile("/a", Create)
@@ -32,7 +36,7 @@ func TestSyncWrittenCoversTheSentPartOfAWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = f.WriteAt([]byte("sent later"), 0)
-	if err := errors.Join(err, f.WriteOut(0, 4), f.SyncWritten(), f.Close()); err != nil {
+	if err := errors.Join(err, f.SyncTo(4), f.Close()); err != nil {
 		t.Fatal(err)
 	}
 	d := &m.find("/a").durable
@@ -48,7 +52,7 @@ func TestSplitSyncTellsItsErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }() // nothing was written
-	if f.WriteOut(0, 1) == nil || f.SyncWritten() == nil {
+	if f.WriteOut(0, 1) == nil || f.SyncTo(1) == nil {
 		t.Error("a device without a disk was synced")
 	}
 }
@@ -58,11 +62,20 @@ func TestSyncsAreSplitOnlyWhereThatIsKnownToWork(t *testing.T) {
 	if SplitsSyncs(OS, "/proc") || SplitsSyncs(OS, "/missing") || SplitsSyncs(Uncached(OS), t.TempDir()) {
 		t.Error("syncs are split on an unknown file system")
 	}
-	for release, want := range map[string]bool{
-		"4.18.0-553.el8": false, "5.1.21": false, "5.2.0": true, "5.15.0-91-generic": true, "6.1": true, "": false,
-	} {
-		if writesEveryPage(release) != want {
-			t.Errorf("Linux %q: want %t", release, want)
-		}
+}
+
+// The kernel must write the pages itself, whether or not WriteOut has.
+func TestSyncToCleansAllPagesBeforeItsEnd(t *testing.T) {
+	t.Parallel()
+	const size = 8 << 20 // several of the largest folios
+	_, f := onDisk(t, nil)
+	_, err := f.WriteAt(make([]byte, size), 0)
+	testutil.Must(t, errors.Join(err, f.SyncTo(size)))
+	var pages unix.Cachestat_t
+	if err := unix.Cachestat(uint(f.FD()), &unix.CachestatRange{}, &pages, 0); err != nil {
+		t.Skip("not on this kernel: it needs cachestat:", err)
+	}
+	if pages.Dirty+pages.Writeback > 0 {
+		t.Errorf("after the sync: %+v", pages)
 	}
 }

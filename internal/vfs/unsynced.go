@@ -28,7 +28,7 @@ type unsyncedFile struct{ File }
 
 func (unsyncedFile) Datasync() error           { return nil }
 func (unsyncedFile) WriteOut(_, _ int64) error { return nil }
-func (unsyncedFile) SyncWritten() error        { return nil }
+func (unsyncedFile) SyncTo(int64) error        { return nil }
 
 func (f unsyncedFile) WriteSync(p []byte, off int64) error {
 	_, err := f.WriteAt(p, off)

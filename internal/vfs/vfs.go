@@ -60,8 +60,8 @@ type File interface {
 	// WriteOut sends the dirty pages of [from, to) to the disk and waits, which makes nothing durable.
 	// Its error is that of a Datasync: no later call reports it again. See SplitsSyncs.
 	WriteOut(from, to int64) error
-	// SyncWritten is Datasync for what WriteOut has sent.
-	SyncWritten() error
+	// SyncTo is Datasync for the bytes before end.
+	SyncTo(end int64) error
 	// WriteSync is WriteAt and then Datasync, which is about p at least, in one system call where that is possible: a disk
 	// that takes single writes past its cache needs no flush.
 	WriteSync(p []byte, off int64) error

@@ -17,7 +17,7 @@ type EndLog interface {
 	Segments() *segment.List
 	// Producers is called with the append lock held.
 	Producers() *producer.States
-	// SplitsSyncs reports whether the volume can sync just what was written out.
+	// SplitsSyncs reports whether the volume can sync a part of a file.
 	SplitsSyncs() bool
 	// OnNetwork reports whether the volume may report lost pages to a write instead of a sync.
 	OnNetwork() bool

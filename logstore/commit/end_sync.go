@@ -53,7 +53,7 @@ func (e *End) syncInTurn(written *Point) Result {
 	e.takeUnsynced(partial)
 	e.mu.Unlock()
 
-	postponed, err := e.syncTaken(syncDir, writtenOut, partial)
+	postponed, err := e.syncTaken(syncDir, writtenOut, partial, end.At)
 	if err == nil && e.log.OnNetwork() { // an append may have got the error in its place
 		e.mu.Lock()
 		err = e.syncErr
@@ -114,13 +114,14 @@ func (e *End) takeUnsynced(partial *segment.Segment) {
 }
 
 // syncTaken syncs and releases the segments of takeUnsynced. Of the segment partial it syncs only
-// what is written out.
+// the bytes before partialTo.
 //
 // On ext4, the sync of a directory always waits for a new commit of the file system. If the bytes
 // are written out already, it comes first, so that this commit serves the files too.
 //
 // +checklocks:e.syncMu
-func (e *End) syncTaken(syncDir, writtenOut bool, partial *segment.Segment) (postponed, err error) {
+func (e *End) syncTaken(syncDir, writtenOut bool, partial *segment.Segment,
+	partialTo int64) (postponed, err error) {
 	if syncDir && writtenOut {
 		err = e.log.SyncDir()
 	}
@@ -129,7 +130,7 @@ func (e *End) syncTaken(syncDir, writtenOut bool, partial *segment.Segment) (pos
 		switch {
 		case err != nil:
 		case g == partial:
-			err = g.SyncWritten()
+			err = g.SyncTo(partialTo)
 		default:
 			err = g.Sync()
 		}

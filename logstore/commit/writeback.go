@@ -8,8 +8,9 @@ import (
 const (
 	// writeOutFraction is the part of a write-back's work that is sending the bytes. The rest is syncs.
 	writeOutFraction = 0.8
-	// syncsPerSlice syncs run together once their bytes are on the volume.
-	syncsPerSlice = 4
+	// syncBatch syncs run together once their bytes are on the volume. Most have nothing to do. If an
+	// append has changed a page of theirs since, they share the commit of the file system for that.
+	syncBatch = 64
 	// wholeSyncBytes is the slice on a file system that syncs only whole files, where each one
 	// also pays for the metadata.
 	wholeSyncBytes = 4 << 20
@@ -70,8 +71,7 @@ func (w *backgroundWriter) writeBack(unsynced []unsyncedLog, filled func() float
 	}
 	for done := 0; done < len(unsynced); {
 		step := w.stepOfHalf(writeOutFraction+(1-writeOutFraction)*fraction(done), filled())
-		count := min(step.Slices*syncsPerSlice, maxSlices)
-		done += w.runEach(step, unsynced[done:], count, func(d unsyncedLog) { d.log.Announce(d.log.SyncTo(d.end)) })
+		done += w.runEach(step, unsynced[done:], syncBatch, func(d unsyncedLog) { d.log.Announce(d.log.SyncTo(d.end)) })
 	}
 }
 

@@ -115,13 +115,13 @@ func (g *Segment) WriteOut(needed, maxBytes int64) (int64, error) {
 	return to - from, nil
 }
 
-// SyncWritten is Sync for the bytes that WriteOut has sent.
-func (g *Segment) SyncWritten() error {
+// SyncTo is Sync for the bytes before a position, up to which the segment is WrittenTo.
+func (g *Segment) SyncTo(position int64) error {
 	f, err := g.Open()
 	if err != nil {
 		return err
 	}
-	if err := f.SyncWritten(); err != nil {
+	if err := f.SyncTo(position); err != nil {
 		return err
 	}
 	if err := g.checkReplayed(); err != nil {
