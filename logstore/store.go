@@ -138,7 +138,10 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	}
 	count := 0
 	for _, d := range slices.Clone(s.dirs) {
-		n, err := s.recoverDir(ctx, d)
+		n, err := 0, d.NoteCopy()
+		if err == nil {
+			n, err = s.recoverDir(ctx, d)
+		}
 		if err != nil && ctx.Err() == nil {
 			err = s.abandon(d, err)
 		}
@@ -275,6 +278,17 @@ func (s *Store) unlock() error {
 		errs = append(errs, d.Unlock())
 	}
 	return errors.Join(errs...)
+}
+
+// RecordOrigins lets the next Open tell the log directories from copies of them. A failure, as on a
+// full volume, costs at most a further gap.
+func (s *Store) RecordOrigins() {
+	for _, d := range s.dirs {
+		if err := d.RecordOrigin(s.nowMs()); err != nil {
+			s.logger.Warn("cannot record where the log directory is; a copy of it may go unnoticed",
+				"dir", d.path, "error", err)
+		}
+	}
 }
 
 // ClusterID is the cluster.id of meta.properties.

@@ -55,6 +55,12 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 		closeStore = s.incarnation.storeOpened(s.store)
 	}
 	s.onStop("the log store", closeStore)
+	if !inMemory {
+		if err := s.noteCopiedVolume(); err != nil {
+			return err
+		}
+		s.store.RecordOrigins()
+	}
 	s.startScrub()
 	s.health.Probe("storage", func() string { return storageFaults(s.store) })
 	s.onStop("the log store's listener", func(context.Context) error { s.listener.target.Store(nil); return nil })

@@ -3,101 +3,36 @@ package bucket
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"kaas/internal/limits"
+	"kaas/internal/origin"
 	"kaas/internal/vfs"
 )
 
 // A complete copy of a stopped volume has the original's history, so the bucket cannot tell them
-// apart. The volume therefore records where it was at its last claim, in terms that a copy does not
-// take along and that a restart, a remount or another machine does not change.
+// apart. The volume therefore records where it was at its last claim.
 
 const originName = "origin"
 
-// origin is where a volume is. A field is empty if it is not known. Directory and Disk begin with a
-// word for their kind.
-type origin struct {
-	// Directory and Inode change when the files are copied, but not with a copy of the block device.
-	Directory string `json:"directory,omitempty"`
-	Inode     uint64 `json:"inode,omitempty"`
-	// Disk differs in a snapshot or a clone.
-	Disk string `json:"disk,omitempty"`
-	// Installation is Options.Installation.
-	Installation string `json:"installation,omitempty"`
-	// Device and Machine may differ in a clone, but also when the original is attached again.
-	Device  string `json:"device,omitempty"`
-	Machine string `json:"machine,omitempty"`
-}
-
-func differs[T comparable](a, b T) bool {
-	var unknown T
-	return a != unknown && b != unknown && a != b
-}
-
-func kindOf(identity string) string {
-	kind, _, _ := strings.Cut(identity, " ")
-	return kind
-}
-
-// withoutPath is for a cluster, whose brokers may each mount the volume somewhere else.
-func (o origin) withoutPath() origin {
-	if kindOf(o.Directory) == "path" {
-		o.Directory = ""
-	}
-	return o
-}
-
-// copiedFrom says why the volume is a copy of the one that was at before, or returns "".
-func (now origin) copiedFrom(before origin) string {
-	if now.Installation != "" && now.Installation == before.Installation {
-		before = before.withoutPath()
-	}
-	otherFiles := differs(now.Inode, before.Inode)
-	// One file system can show different kinds, as on an NFS server and its clients, or with a newer
-	// kernel. If only one side has inodes, they are two file systems.
-	if kindOf(now.Directory) == kindOf(before.Directory) || (now.Inode == 0) != (before.Inode == 0) {
-		otherFiles = otherFiles || differs(now.Directory, before.Directory)
-	}
-	switch {
-	case otherFiles:
-		return "its files were copied"
-	case kindOf(now.Disk) == kindOf(before.Disk) && differs(now.Disk, before.Disk):
-		return fmt.Sprintf("it is on the disk %q, and was on %q", now.Disk, before.Disk)
-	case differs(now.Installation, before.Installation):
-		return fmt.Sprintf("it runs as %s, and ran as %s", now.Installation, before.Installation)
-	}
-	return ""
-}
-
-// mayBeCloneOf reports whether only signs have changed that the original can show too.
-func (now origin) mayBeCloneOf(before origin) bool {
-	if now.Disk != "" && now.Disk == before.Disk {
-		return false
-	}
-	return differs(now.Device, before.Device) || differs(now.Machine, before.Machine)
-}
-
 // readOrigin returns the zero value for a file that is missing or damaged.
-func (p Place) readOrigin() (_ origin, damaged bool, err error) {
+func (p Place) readOrigin() (_ origin.Origin, damaged bool, err error) {
 	content, err := p.Volume.ReadFile(filepath.Join(p.Dir, originName), 4*limits.BucketNameBytes)
 	if vfs.IsAbsent(err) {
-		return origin{}, false, nil
+		return origin.Origin{}, false, nil
 	}
 	if err != nil {
-		return origin{}, false, err
+		return origin.Origin{}, false, err
 	}
-	var o origin
+	var o origin.Origin
 	if json.Unmarshal(content, &o) != nil {
-		return origin{}, true, nil
+		return origin.Origin{}, true, nil
 	}
 	return o, false, nil
 }
 
-func (p Place) writeOrigin(o origin) error {
+func (p Place) writeOrigin(o origin.Origin) error {
 	content, err := json.Marshal(o)
 	if err != nil {
 		return err
@@ -107,12 +42,12 @@ func (p Place) writeOrigin(o origin) error {
 
 // RecordOrigin makes a restored volume the original.
 func (p Place) RecordOrigin(forCluster bool) error {
-	now, err := locate(p.Dir, "")
+	now, err := origin.Locate(p.Dir, "")
 	if err != nil {
 		return err
 	}
 	if forCluster {
-		now = now.withoutPath()
+		now = now.WithoutPath()
 	}
 	return p.writeOrigin(now)
 }
@@ -125,14 +60,14 @@ func (p Place) IsCopy(installation string) (bool, error) {
 
 func (p Place) whyCopy(installation string) (reason string, err error) {
 	before, _, err := p.readOrigin()
-	if err != nil || before == (origin{}) {
+	if err != nil || before == (origin.Origin{}) {
 		return "", err
 	}
-	now, err := locate(p.Dir, installation)
+	now, err := origin.Locate(p.Dir, installation)
 	if err != nil {
 		return "", err
 	}
-	return now.copiedFrom(before), nil
+	return now.CopiedFrom(before), nil
 }
 
 // refuseCopy leaves a prefix with cuts to the original. A copy may begin one of its own.
@@ -155,13 +90,13 @@ func (v survey) updateOrigin(p Place, o Options, reserve func() error) error {
 	if err != nil {
 		return err
 	}
-	now, err := locate(p.Dir, o.Installation)
+	now, err := origin.Locate(p.Dir, o.Installation)
 	if err != nil {
 		return err
 	}
-	copied := now.copiedFrom(before) != ""
+	copied := now.CopiedFrom(before) != ""
 	// The command cannot see whether it forces a clone in another installation.
-	if copied || damaged || now.mayBeCloneOf(before) || o.Force && before.Installation != "" {
+	if copied || damaged || now.MayBeCloneOf(before) || o.Force && before.Installation != "" {
 		if err := reserve(); err != nil {
 			return err
 		}

@@ -67,6 +67,8 @@ const (
 	SchemaIDsName = "kaas-schema-ids"
 	// RestoreNoteName says when the volume was last restored. Ours.
 	RestoreNoteName = "kaas-restored"
+	// OriginName says where the log directory was at the last start, which shows a copy. Ours.
+	OriginName = "kaas-origin"
 	// SupersedesName has the time up to which a restored or converted volume takes the place of the
 	// volume that Kubernetes remembers. Ours.
 	SupersedesName = "kaas-supersedes"
@@ -86,7 +88,7 @@ const (
 
 // OwnNames are entries of a log directory that are not partitions and need no remark.
 var OwnNames = map[string]bool{
-	vfs.MarkName: true, LockName: true, checkpoint.MetaName: true, CleanShutdownName: true, RecoveryPointName: true, LogStartName: true,
+	OriginName: true, vfs.MarkName: true, LockName: true, checkpoint.MetaName: true, CleanShutdownName: true, RecoveryPointName: true, LogStartName: true,
 	HighWatermarkName: true, EndStateName: true, checkpoint.ProducerIDsName: true, ResourcesName: true, TrashName: true,
 	CleanedToName: true, journal.Names[0]: true, journal.Names[1]: true, "bootstrap.checkpoint": true, KnownDirsName: true, ProbeName: true,
 	LocalResourcesName: true, InventoryName: true, KubernetesName: true, IncomingName: true, FenceName: true, SizesName: true,

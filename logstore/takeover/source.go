@@ -67,6 +67,7 @@ type Source struct {
 	dir    string
 	cached vfs.FS
 	memory *budget.Share // for the journal's records
+	copied *volume.Copy  // not nil: the directory may lack its newest records
 
 	stateMu sync.Mutex
 	// +checklocks:stateMu
@@ -84,9 +85,14 @@ type Source struct {
 // Open reads the checkpoints and the journal of a log directory. Its fence must be sealed already.
 func Open(fsys vfs.FS, logger *slog.Logger, dir string, memory *budget.Share) (*Source, error) {
 	s := &Source{fs: bypassCaches(fsys, filepath.Dir(dir)), cached: fsys, logger: logger, dir: dir, memory: memory}
-	if _, err := s.readState(nil); err != nil {
+	_, err := s.readState(nil)
+	if err == nil {
+		s.copied, err = volume.FindCopy(s.fs, dir)
+	}
+	if err != nil {
 		return nil, err
 	}
+	s.copied.Warn(logger, dir)
 	return s, nil
 }
 

@@ -267,6 +267,11 @@ func (st *staging) build(o original) error {
 	if err := st.noteGap(o); err != nil {
 		return err
 	}
+	if st.copied != nil {
+		if err := recovery.NoteGap(st.fs, st.path, st.Key.Topic); err != nil {
+			return err
+		}
+	}
 	if err := st.write(layout.HandoverName, st.handover.Encode()); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package bucket
+package origin
 
 import (
 	"encoding/json"
@@ -35,13 +35,13 @@ func TestWhatMakesAVolumeACopy(t *testing.T) {
 		{"another serial number", attached, `{"directory":"created 1.5","device":"naa.2"}`, "doubtful"},
 		{"another machine", attached, `{"directory":"created 1.5","machine":"n"}`, "doubtful"},
 	} {
-		var before, now origin
+		var before, now Origin
 		testutil.Must(t, json.Unmarshal([]byte(c.before), &before))
 		testutil.Must(t, json.Unmarshal([]byte(c.now), &now))
 		got := "original"
-		if now.copiedFrom(before) != "" {
+		if now.CopiedFrom(before) != "" {
 			got = "copy"
-		} else if now.mayBeCloneOf(before) {
+		} else if now.MayBeCloneOf(before) {
 			got = "doubtful"
 		}
 		if got != c.want {

@@ -1,4 +1,4 @@
-package bucket
+package origin
 
 import (
 	"cmp"
@@ -17,14 +17,14 @@ const (
 	blockDevices = "/sys/dev/block"
 )
 
-// locate returns where a directory is at present.
-func locate(dir, installation string) (origin, error) {
+// Locate returns where a file or a directory is at present.
+func Locate(dir, installation string) (Origin, error) {
 	var st unix.Stat_t
 	var volume unix.Statfs_t
 	if err := cmp.Or(unix.Stat(dir, &st), unix.Statfs(dir, &volume)); err != nil {
-		return origin{}, &fs.PathError{Op: "stat", Path: dir, Err: err}
+		return Origin{}, &fs.PathError{Op: "stat", Path: dir, Err: err}
 	}
-	o := origin{Directory: creationTime(dir), Installation: installation}
+	o := Origin{Directory: creationTime(dir), Installation: installation}
 	switch uint32(volume.Type) {
 	case unix.NFS_SUPER_MAGIC: // only some clients show creation times
 		o.Directory, o.Inode = "", st.Ino
@@ -48,7 +48,7 @@ func locate(dir, installation string) (origin, error) {
 			path, err = filepath.EvalSymlinks(path)
 		}
 		if err != nil {
-			return origin{}, err
+			return Origin{}, err
 		}
 		o.Directory = "path " + path
 	}
