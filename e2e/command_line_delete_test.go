@@ -64,7 +64,7 @@ func TestCommandLineDeletions(t *testing.T) {
 			t.Fatalf("kaas %s, answered with y: %v: %s", words, err, out)
 		}
 	}
-	if out, err := c.typed("", "topics delete spare --yes"); err != nil || out != "topic spare deleted\n" {
+	if out, err := c.typed("", "topics delete spare --yes"); err != nil || out != "topic spare deleted\nkaas: this was on "+b.Address+"\n" {
 		t.Errorf("with --yes: %v: %s", err, out)
 	}
 	if out, err := (commandLine{t, nil}).typed("n\n", "trash purge orders --override log.dirs="+b.LogDir); err == nil || !strings.Contains(out, "nothing was deleted") {

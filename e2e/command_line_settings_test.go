@@ -99,6 +99,13 @@ func TestCommandLineProfiles(t *testing.T) {
 	kaas("cluster --profile here", "BROKER", "KAAS_BOOTSTRAP="+gone)
 	kaas("cluster", "BROKER", "KAAS_PROFILE=here")
 	kaas("cluster --profile here -X bootstrap.servers="+gone, "cannot connect to "+gone)
+	kaas("topics delete absent --if-exists --profile here", "this was on "+b.Address)
+	kaas("topics delete absent --profile here", "on "+b.Address+": topic absent")
+	foreign := filepath.Join(t.TempDir(), "foreign.properties")
+	must(t, os.WriteFile(foreign, []byte("schema.registry.url=http://"+gone), 0o600))
+	for _, words := range []string{"schemas delete a", "consume a --exit", "produce a"} {
+		kaas(words+" -b "+b.Address, "a schema registry for other brokers", "KAAS_COMMAND_CONFIG="+foreign)
+	}
 	kaas("cluster --profile here -X a-secret", "-X takes key=value")
 	kaas("profiles delete gone", "deleted")
 	kaas("cluster --profile gone", "there is no profile gone")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +68,7 @@ type clientFlags struct {
 
 func addClientFlags(cmd *cobra.Command) *clientFlags {
 	f, flagSet := &clientFlags{}, cmd.PersistentFlags()
-	flagSet.StringVarP(&f.bootstrap, "bootstrap", "b", "", "brokers as `host:port`, separated by commas (default: $KAAS_BOOTSTRAP, bootstrap.servers, or "+cli.DefaultBootstrap+")")
+	flagSet.StringVarP(&f.bootstrap, "bootstrap", "b", "", "brokers as `host:port`, separated by commas (default: those of --command-config, $KAAS_BOOTSTRAP, or "+cli.DefaultBootstrap+")")
 	flags.AliasBootstrapServer(flagSet)
 	flagSet.StringVar(&f.commandConfig, "command-config", "", "a `file` of Kafka client properties for TLS and SASL (default: $KAAS_COMMAND_CONFIG)")
 	flagSet.StringArrayVarP(&f.overrides, "property", "X", nil, "a client property as `key=value`, which wins over the file and the profile; may be repeated")
@@ -86,16 +85,10 @@ func addClientFlags(cmd *cobra.Command) *clientFlags {
 
 func (f *clientFlags) options(cmd *cobra.Command) cli.Options {
 	o := f.givenOptions(cmd)
-	// A variable for one cluster must not be mixed with a profile of another.
-	if o.Profile == "" && o.Bootstrap == "" && o.CommandConfig == "" {
-		o.Profile = getenv("KAAS_PROFILE")
+	o.Variables = cli.Variables{
+		Bootstrap: getenv("KAAS_BOOTSTRAP"), CommandConfig: getenv("KAAS_COMMAND_CONFIG"), Profile: getenv("KAAS_PROFILE"),
 	}
-	if o.Profile == "" {
-		o.CommandConfig = cmp.Or(o.CommandConfig, getenv("KAAS_COMMAND_CONFIG"))
-		if !slices.ContainsFunc(o.Overrides, func(setting string) bool { return strings.HasPrefix(setting, "bootstrap.servers=") }) {
-			o.Bootstrap = cmp.Or(o.Bootstrap, getenv("KAAS_BOOTSTRAP"))
-		}
-	}
+	o.NamesCluster = slices.Contains([]string{"delete", "trim", "reset", "abort", "promote"}, cmd.Name())
 	return o
 }
 

@@ -103,7 +103,7 @@ func (f *planFlags) online(cmd *cobra.Command, dir string, command func(context.
 	options := f.options(cmd)
 	return cli.Run(cmd.Context(), options, func(ctx context.Context, s *cli.Session) error {
 		broker := gitops.Connection{Session: s, Given: options}
-		return command(ctx, &gitops.Run{Options: f.Options, Broker: broker, Dir: set, Patience: s.Timeout})
+		return command(ctx, &gitops.Run{Options: f.Options, Broker: broker, Cluster: s.Bootstrap, Dir: set, Patience: s.Timeout})
 	})
 }
 

@@ -3,8 +3,10 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -59,12 +61,23 @@ broker does so at its next start. In cluster mode, a restore needs the operator.
 	purge := &cobra.Command{
 		Use: "purge TOPIC|ID", Short: "Permanently delete a topic that is in the trash", Args: oneTrashEntry,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			cfg, err := flags.config()
+			if err != nil {
+				return err
+			}
+			// A KAFKA_ variable wins over --config, as it does for the broker.
+			place := "the trash in " + strings.Join(cfg.LogDirs, ",")
 			if !yes {
-				if err := cli.Confirm(cmd.InOrStdin(), cmd.ErrOrStderr(), "Permanently delete "+args[0]+" from the trash, with all records?"); err != nil {
+				question := "Permanently delete " + args[0] + " from " + place + ", with all records?"
+				if err := cli.Confirm(cmd.InOrStdin(), cmd.ErrOrStderr(), question); err != nil {
 					return err
 				}
 			}
-			return flags.request(cmd, args[0], trash.Purge)
+			if err := flags.request(cmd, args[0], trash.Purge); err != nil {
+				return err
+			}
+			_, err = fmt.Fprintln(cmd.ErrOrStderr(), "kaas: this was", place)
+			return err
 		},
 	}
 	purge.Flags().BoolVarP(&yes, "yes", "y", false, yesUsage)

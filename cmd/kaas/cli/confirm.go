@@ -38,6 +38,7 @@ func ConfirmDeletion(ctx context.Context, o Options, what string) error {
 	if !isTerminal(o.In) {
 		return nil
 	}
+	o.NamesCluster = false // the question does
 	return Run(ctx, o, func(_ context.Context, s *Session) error {
 		return Confirm(o.In, o.Err, fmt.Sprintf("Delete %s on %s?", what, s.Bootstrap))
 	})

@@ -40,6 +40,9 @@ func (s *Session) prepareEncoders(ctx context.Context, p *producer) error {
 		return s.neededRegistry(context.WithoutCancel(ctx), p.search())
 	})
 	if !p.Plain {
+		if s.foreignRegistry != nil {
+			return s.foreignRegistry
+		}
 		p.search() // it runs while the topic is looked up
 	}
 	p.notice = s.notice

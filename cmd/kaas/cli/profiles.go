@@ -100,28 +100,6 @@ func (all *profiles) find(name string) (*profile, error) {
 	return nil, fmt.Errorf("there is no profile %s; see kaas profiles list", name)
 }
 
-// withProfile completes the options, and returns the properties that win over the file's. The current
-// profile applies only if nothing else names a cluster, or its login could go to another one.
-func (o Options) withProfile() (Options, map[string]string, error) {
-	overrides, err := parseOverrides(o.Overrides)
-	if err != nil || o.Profile == "" && cmp.Or(o.Bootstrap, o.CommandConfig, overrides["bootstrap.servers"]) != "" {
-		return o, overrides, err
-	}
-	all, err := readProfiles()
-	if err != nil || cmp.Or(o.Profile, all.Current) == "" {
-		return o, overrides, err
-	}
-	p, err := all.find(cmp.Or(o.Profile, all.Current))
-	if err != nil {
-		return o, nil, err
-	}
-	o.Bootstrap, o.CommandConfig = cmp.Or(o.Bootstrap, overrides["bootstrap.servers"], p.Bootstrap), cmp.Or(o.CommandConfig, p.CommandConfig)
-	merged := map[string]string{}
-	maps.Copy(merged, p.Properties)
-	maps.Copy(merged, overrides)
-	return o, merged, nil
-}
-
 // parseOverrides does not quote a malformed one, which may be a password.
 func parseOverrides(settings []string) (map[string]string, error) {
 	overrides := map[string]string{}

@@ -41,6 +41,9 @@ func (s *Session) registryConnection() serde.Connection {
 
 // configuredRegistry returns nil without schema.registry.url.
 func (s *Session) configuredRegistry() (*serde.Registry, error) {
+	if s.foreignRegistry != nil {
+		return nil, s.foreignRegistry
+	}
 	client, warnings, err := s.registryConnection().Client()
 	s.warn(warnings)
 	return serde.New(client), err
@@ -48,7 +51,7 @@ func (s *Session) configuredRegistry() (*serde.Registry, error) {
 
 // namesRegistry is also true for an empty schema.registry.url, which turns the search off.
 func (s *Session) namesRegistry() bool {
-	_, given := s.config.RegistryProperties()["schema.registry.url"]
+	_, given := s.config.RegistryProperties()[registryURLKey]
 	return given
 }
 

@@ -40,13 +40,16 @@ func RunSchemas(ctx context.Context, o Options, command func(context.Context, *S
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	return OneLine(command(ctx, s))
+	return OneLine(s.session.namingCluster(s.address(), command(ctx, s)))
 }
 
 func connectToRegistry(ctx context.Context, o Options) (*SchemaSession, error) {
 	s, err := configure(o)
 	if err != nil {
 		return nil, err
+	}
+	if s.foreignRegistry != nil {
+		return nil, s.foreignRegistry
 	}
 	connection := s.registryConnection()
 	connection.ResponseBytes = limits.ClientRegistryResponseBytes
@@ -79,6 +82,7 @@ func ConfirmSchemaDeletion(ctx context.Context, o Options, what string) error {
 	if !isTerminal(o.In) {
 		return nil
 	}
+	o.NamesCluster = false // the question does
 	return RunSchemas(ctx, o, func(_ context.Context, s *SchemaSession) error {
 		return Confirm(o.In, o.Err, fmt.Sprintf("Delete %s on %s?", what, s.address()))
 	})

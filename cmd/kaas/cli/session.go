@@ -40,7 +40,10 @@ type Options struct {
 	Profile       string
 	// Overrides are client properties as key=value. They win over the profile and the file.
 	Overrides []string
-	JSON      bool
+	Variables Variables
+	// NamesCluster has the command say which cluster it has acted on. It is for those that destroy data.
+	NamesCluster bool
+	JSON         bool
 	// Timeout bounds an admin command, and how long produce and consume go without a broker.
 	Timeout time.Duration
 	// AwaitBroker keeps trying to connect until Timeout. Otherwise the first failure is final.
@@ -61,6 +64,8 @@ type Session struct {
 	connections   *connectionWatch
 	// namesBroker is false if Bootstrap is only the default.
 	namesBroker bool
+	// foreignRegistry is the error for a command that needs the schema registry, or nil.
+	foreignRegistry error
 	// promoting has the brokers look at all of their source while they are asked for reports.
 	promoting bool
 	// answeringSeed counts the failures that made askAnyBroker turn to the next of seeds.
@@ -93,7 +98,7 @@ func Run(ctx context.Context, o Options, command func(context.Context, *Session)
 	s, err := connect(ctx, o)
 	if err == nil {
 		defer s.client.Close()
-		err = s.explain(command(ctx, s))
+		err = s.namingCluster(s.Bootstrap, s.explain(command(ctx, s)))
 	}
 	return OneLine(err)
 }
@@ -134,22 +139,18 @@ func configure(o Options) (*Session, error) {
 	if o.Timeout <= 0 {
 		return nil, errors.New("--timeout must be positive, such as 30s")
 	}
-	o, overrides, err := o.withProfile()
+	t, err := o.target()
 	if err != nil {
 		return nil, err
 	}
-	config, err := clientconfig.LoadWith(o.CommandConfig, overrides)
-	if err != nil {
-		return nil, err
-	}
-	namesBroker := o.Bootstrap != "" || config.Bootstrap != ""
-	o.Bootstrap = cmp.Or(o.Bootstrap, config.Bootstrap, DefaultBootstrap)
+	config := t.config
+	o.Bootstrap = cmp.Or(t.bootstrap, DefaultBootstrap)
 	seeds, err := config.Seeds(o.Bootstrap)
 	if err != nil {
 		return nil, err
 	}
 	s := &Session{Options: o, protocol: config.Protocol, config: config, seeds: seeds, connections: &connectionWatch{}}
-	s.namesBroker = namesBroker
+	s.namesBroker, s.foreignRegistry = t.bootstrap != "", t.foreignRegistry
 	s.warn(config.Warnings)
 	return s, nil
 }

@@ -71,7 +71,9 @@ func (c Connection) CheckSchemas(ctx context.Context, set *validate.Set) error {
 type Run struct {
 	Options
 	Broker Broker
-	Dir    *validate.Set
+	// Cluster is the address of the broker, which each plan names.
+	Cluster string
+	Dir     *validate.Set
 	// Patience is how long an apply waits while no resource becomes Ready.
 	Patience time.Duration
 
@@ -111,6 +113,7 @@ func (r *Run) plan(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	p := newPlan(r.Options)
+	p.Cluster = r.Cluster
 	orphans := p.compare(r.Dir, running, shownFields)
 	orphans = slices.DeleteFunc(orphans, func(o meta.Object) bool {
 		return r.Set == "" || setOf(o) != r.Set || !isPrunable(o) || !isComplete(r.Dir)

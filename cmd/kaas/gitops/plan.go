@@ -32,6 +32,8 @@ const (
 
 // Plan is what an apply would do.
 type Plan struct {
+	// Cluster has the brokers' addresses. It is empty in a comparison of two directories.
+	Cluster   string    `json:"cluster,omitempty"`
 	Changes   []*Change `json:"changes"`
 	Unchanged int       `json:"unchanged"`
 	// Losses are the ways in which the changes destroy data.

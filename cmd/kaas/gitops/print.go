@@ -187,6 +187,9 @@ func (p *Plan) WriteText(to io.Writer) error {
 			fmt.Fprintln(out)
 		}
 	}
+	if p.Cluster != "" {
+		fmt.Fprintln(out, "Cluster:", cli.Escape(p.Cluster))
+	}
 	fmt.Fprintln(out, p.Summary())
 	return out.Flush()
 }
@@ -196,6 +199,9 @@ func (p *Plan) WriteText(to io.Writer) error {
 func (p *Plan) WriteMarkdown(to io.Writer) error {
 	var out strings.Builder
 	fmt.Fprintf(&out, "### kaas diff\n\n%s\n", p.Summary())
+	if p.Cluster != "" {
+		section{"Cluster", slices.Values([]string{"  " + p.Cluster})}.writeMarkdown(&out, limits.ClientMarkdownBytes/4)
+	}
 	var failure []string
 	if p.Error != "" {
 		failure = []string{"! " + p.Error}
