@@ -174,7 +174,8 @@ func (c *check) judgeValue(p *part, recordType format.RecordType, value []byte) 
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, format.ErrOutOfSteps) && steps < limit:
+	// A checker that gives up with steps left has met another limit, which more steps do not lift.
+	case errors.Is(err, format.ErrOutOfSteps) && steps < limit && used >= steps:
 		return c.outOfSteps()
 	case errors.Is(err, format.ErrOutOfSteps), errors.Is(err, format.ErrTooDeep):
 		return p.fault(schemacheck.TooComplex, err)

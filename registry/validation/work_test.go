@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"kaas/codec/batch"
@@ -65,6 +66,17 @@ func TestWorkOfABatch(t *testing.T) {
 		if checker.calls < row.minCalls || checker.calls > row.maxCalls || result.Steps < (checker.calls-2)*steps {
 			t.Errorf("%s: %d checks have taken %d steps", row.name, checker.calls, result.Steps)
 		}
+	}
+}
+
+func TestLargeRecordAboveAnotherLimitIsBlamed(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, registry.Options{})
+	s := f.register("orders-value", format.JSON, `{"minimum":0.5}`)
+	padding := strings.Repeat(" ", limits.RecordCheckBatchSteps/limits.RecordCheckStepsPerByte)
+	result := f.check(rulesOf(t), value(framed(s, "1e99999999999999999999"+padding)))
+	if result.TooLarge || f.isLong || result.Counts[schemacheck.TooComplex] != 1 {
+		t.Errorf("long %v: %+v", f.isLong, result)
 	}
 }
 
