@@ -3,6 +3,7 @@ package validation
 import (
 	"context"
 	"slices"
+	"time"
 
 	"kaas/registry/framing"
 	"kaas/registry/state"
@@ -70,7 +71,7 @@ func (b *backlog) checkerOf(schema *state.Schema) *state.Compiled {
 }
 
 // compileNext prepares the next pass.
-func (c *check) compileNext(ctx context.Context) error {
+func (c *check) compileNext() error {
 	b, service := &c.backlog, c.validator.service
 	b.isLaterPass, b.heldSchema, b.heldChecker = true, nil, nil
 	clear(b.byID)
@@ -81,7 +82,7 @@ func (c *check) compileNext(ctx context.Context) error {
 	leftBytes, due := service.CheckerRoomBytes()/2, 0
 	for ; due < len(b.queue) && leftBytes >= 0; due++ {
 		p := b.queue[due]
-		compiled, err := service.Compile(ctx, c.image, p.schema)
+		compiled, err := c.compile(p.schema)
 		if err != nil {
 			return err
 		}
@@ -93,4 +94,17 @@ func (c *check) compileNext(ctx context.Context) error {
 	}
 	b.queue = slices.Delete(b.queue, 0, due)
 	return nil
+}
+
+// compile moves the request's deadline for its first batch. A batch whose checkers cannot all be kept
+// would otherwise time out at each retry.
+func (c *check) compile(schema *state.Schema) (*state.Compiled, error) {
+	ctx, cancel := context.WithDeadline(context.Background(), c.deadline)
+	defer cancel()
+	start := time.Now()
+	compiled, err := c.validator.service.Compile(ctx, c.image, schema)
+	if err == nil && c.isFirstToWait {
+		c.deadline = c.deadline.Add(time.Since(start))
+	}
+	return compiled, err
 }

@@ -98,6 +98,8 @@ type progress struct {
 	// ended says that the rest of the batch is not checked.
 	ended  bool
 	isLong bool
+	// isFirstToWait says that no earlier batch of the request has waited for the registry.
+	isFirstToWait bool
 	// lacks is why Inspect has stopped.
 	lacks   need
 	backlog backlog
@@ -227,16 +229,14 @@ func (c *check) Await() (isLong bool) {
 		return true
 	}
 	if c.deadline.IsZero() {
-		c.deadline = time.Now().Add(limits.RecordCheckWait)
+		c.deadline, c.isFirstToWait = time.Now().Add(limits.RecordCheckWait), true
 	}
-	ctx, cancel := context.WithDeadline(context.Background(), c.deadline)
-	defer cancel()
 	if c.lacks == currentImage {
-		c.failure = c.catchUp(ctx)
+		c.failure = c.catchUp()
 		return c.isLong
 	}
 	c.next = 0
-	if err := c.compileNext(ctx); err != nil {
+	if err := c.compileNext(); err != nil {
 		c.failure = err
 		first := c.backlog.queue[0]
 		p := &c.parts[slices.IndexFunc(c.parts, func(p part) bool { return p.isKey == first.isKey })]
@@ -245,7 +245,9 @@ func (c *check) Await() (isLong bool) {
 	return c.isLong
 }
 
-func (c *check) catchUp(ctx context.Context) error {
+func (c *check) catchUp() error {
+	ctx, cancel := context.WithDeadline(context.Background(), c.deadline)
+	defer cancel()
 	image, err := c.validator.log.CatchUp(ctx)
 	if err != nil {
 		c.validator.outage.Store(&outage{err, time.Now().Add(outageTime)})
