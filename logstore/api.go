@@ -26,7 +26,6 @@ type Options struct {
 	ClusterID                    string  // "": taken from meta.properties, or made
 	FlushWorkers                 int     // parallel fdatasync calls of one group commit; 0: flushWorkers
 	JournalBytes                 int64   // a half of the commit journal, at most; 0: 64 MiB on local volumes, else none; -1: none
-	WholeSyncs                   bool    // log.flush.split.enable=false: no sync is made in two steps
 	ProducerIDExpirationMs       int64   // producer.id.expiration.ms; 0: 86,400,000
 	RetentionCheckIntervalMs     int64   // log.retention.check.interval.ms; 0: 300,000
 	CheckpointIntervalMs         int64   // log.flush.offset.checkpoint.interval.ms; 0: 60,000

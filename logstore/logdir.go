@@ -38,7 +38,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 		Counters:  &s.counters.Counters,
 		Confirm:   s.fence.Confirm,
 		HalfBytes: halfBytes,
-		Split:     !s.options.WholeSyncs && vfs.SplitsSyncs(s.options.FS, d.Path),
+		Split:     vfs.SplitsSyncs(s.options.FS, d.Path),
 		Waves:     s.options.waves,
 		Workers:   s.options.FlushWorkers,
 		Network:   network,
@@ -49,7 +49,7 @@ func (s *Store) newLogDir(d *volume.Dir) *logDir {
 	s.segments.SetPacer(d.Path, commits)
 	dir.LogDir = partition.NewLogDir(s.env, d, commits)
 	dir.OnCephFS = vfs.OnCephFS(d.Path)
-	dir.PollsWriteBack = !network && vfs.SplitsSyncs(s.options.FS, d.Path)
+	dir.PollsWriteBack = !network && commits.Split
 	dir.staleNames = !vfs.VolumeAt(s.fs, d.Path).Local && !dir.OnCephFS
 	dir.opener = reopen.New(reopen.Options{
 		Env:              s.env,

@@ -203,23 +203,3 @@ func TestInventoryInUnwrittenBlocksIsReplaced(t *testing.T) {
 	d.s.delist(checkpoint.Key{Topic: "a"})
 	d.expectOnDisk(name)
 }
-
-func TestWholeSyncsMakeNoSyncInTwoSteps(t *testing.T) {
-	t.Parallel()
-	for _, whole := range []bool{false, true} {
-		var split atomic.Bool
-		h := recorded(t, recordingVolume(t), func(op vfs.Op) error {
-			if op.Kind == vfs.OpWriteOut {
-				split.Store(true)
-			}
-			return nil
-		}, inWaves, func(o *Options) { o.WholeSyncs = whole })
-		p := h.partition("a")
-		put(t, p, records(strings.Repeat("v", commit.MaxEntryBytes)))
-		put(t, h.partition("b"), records(severalBlocks))
-		h.s.checkpoint()
-		if split.Load() == whole {
-			t.Errorf("with WholeSyncs %v, a sync in two steps: %v", whole, split.Load())
-		}
-	}
-}

@@ -34,7 +34,6 @@ func (s *Server) startStore(ctx context.Context) (err error) {
 		RetentionCheckIntervalMs: s.config.RetentionIntervalMs(),
 		InitialDelayMs:           s.config.FirstRetentionMs(),
 		CheckpointIntervalMs:     s.config.CheckpointIntervalMs(),
-		WholeSyncs:               !s.config.LogFlushSplitEnable,
 		Cleaner:                  s.cleanerOptions(),
 		MoveMaxBytesPerSecond:    1, // moves that a stop interrupted wait for the rate of brokerConfigChanged
 	}

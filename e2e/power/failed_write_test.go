@@ -159,7 +159,6 @@ func TestKernelsKeepRecordsOverAFailedWrite(t *testing.T) {
 		{name: "write-back", sizeBytes: smallBytes},
 		{name: "write-back and crash", sizeBytes: smallBytes, signal: "KILL"},
 		{name: "write-back and stop", sizeBytes: smallBytes, signal: "TERM"},
-		{name: "whole sync", sizeBytes: smallBytes, settings: []string{"log.flush.split.enable=false"}},
 		{name: "large", sizeBytes: largeBytes},
 		{name: "large and crash", sizeBytes: largeBytes, signal: "KILL"},
 		{name: "relaxed", sizeBytes: largeBytes, settings: relaxed},

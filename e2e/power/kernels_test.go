@@ -3,7 +3,6 @@
 package power
 
 import (
-	"fmt"
 	"testing"
 
 	"kaas/internal/testkit/testutil"
@@ -29,11 +28,6 @@ func TestKernelsSurvivePowerFailures(t *testing.T) {
 	testutil.Nightly(t, "it boots four guests")
 	seed := testutil.Seed(t)
 	forEachKernel(t, func(t *testing.T, g *guest) {
-		for _, split := range []bool{true, false} {
-			t.Run(fmt.Sprint("split=", split), func(t *testing.T) {
-				m := g.machine(t, fmt.Sprint("log.flush.split.enable=", split))
-				survivePowerFailures(m, newLedger(seed))
-			})
-		}
+		survivePowerFailures(g.machine(t), newLedger(seed))
 	})
 }

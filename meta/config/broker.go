@@ -109,7 +109,6 @@ type Broker struct {
 	LogInitialTaskDelayMs                   int64 `key:"log.initial.task.delay.ms"`
 	LogFlushOffsetCheckpointIntervalMs      int32 `key:"log.flush.offset.checkpoint.interval.ms"`
 	LogFlushStartOffsetCheckpointIntervalMs int32 `key:"log.flush.start.offset.checkpoint.interval.ms"`
-	LogFlushSplitEnable                     bool  `key:"log.flush.split.enable"`
 	LogMountCheckEnable                     bool  `key:"log.mount.check.enable"`
 
 	// object storage
