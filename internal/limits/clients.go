@@ -4,7 +4,7 @@ import "time"
 
 // Limits on what a broker knows of its clients' traffic (broker/meter).
 const (
-	// ClientTextBytes is how much is shown of a client id, and of the name and version of its software.
+	// ClientTextBytes is how much is kept and shown of a client id, and of the name and version of its software.
 	//
 	// They may have 32 KiB, and each connection keeps them. Those of Kafka Streams have about 150 bytes.
 	ClientTextBytes = 256

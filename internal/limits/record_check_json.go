@@ -5,8 +5,7 @@ const (
 	// RecordCheckJSONValues is the number of values and property names in a JSON record that is
 	// checked. The check keeps 12 bytes for each, and a usual record of 20 MB has that many.
 	RecordCheckJSONValues = 1 << 21
-	// RecordCheckPatternMs is the longest match of a pattern that looks around or refers back. Such a
-	// pattern can take exponential time, and a usual one takes microseconds. The steps of a small
-	// record end a match sooner.
-	RecordCheckPatternMs = 100
+	// RecordCheckPatternBytes is the memory for the match of a pattern with a backreference, or with
+	// counts in the tens of thousands. Other patterns need none that grows with the text.
+	RecordCheckPatternBytes = 4 << 20
 )

@@ -34,7 +34,7 @@ var limitSections = []struct{ title, names string }{
 		JSONSchemaValues JSONSchemaSubschemas JSONSchemaLinkWork JSONSchemaPathBytes JSONSchemaNumberDigits
 		JSONSchemaCheckSteps JSONSchemaCheckDepth`},
 	{"Schema validation", `RecordCheckDepth RecordCheckSteps RecordCheckStepsPerByte RecordEmptyValues
-		RecordCheckJSONValues RecordCheckPatternMs RecordCheckBatchSteps RecordCheckWait`},
+		RecordCheckJSONValues RecordCheckPatternBytes RecordCheckBatchSteps RecordCheckWait`},
 	{"Console", `ConsoleHistory ConsoleBatchBytes ConsoleValueBytes ConsoleKeyBytes ConsoleHeaders
 		ConsoleSchemaBytes ConsoleDifferenceLines ConsoleComparedLines ConsoleClients LagUncommittedPartitions`},
 	{"Commands", `ClientConnectTimeout ClientSecretBytes ClientDecodeBytes ClientMergeBytes SearchExpressionBytes

@@ -23,6 +23,7 @@ import (
 	"unsafe"
 
 	"kaas/internal/jsontree"
+	"kaas/internal/limits"
 )
 
 const (
@@ -32,9 +33,8 @@ const (
 	attemptWork        = 64
 	attemptWorkPerByte = 6
 	attemptFrames      = 1 << 10
-	// maxStackBytes is the memory of a match that has to backtrack.
-	maxStackBytes = 4 << 20
-	maxFrames     = maxStackBytes / int(unsafe.Sizeof(frame{}))
+	// maxFrames is the stack of a match that has to backtrack.
+	maxFrames = limits.RecordCheckPatternBytes / int(unsafe.Sizeof(frame{}))
 
 	// automatonInstructions is the size of all automata that one call of AddAutomata builds.
 	automatonInstructions = 200_000
