@@ -101,7 +101,9 @@ func pack(t *testing.T, dir, archive string, contents []string) {
 		testutil.Must(t, os.WriteFile(stored+".txt", []byte(strings.Join(contents, "\n")+"\n"), 0o644))
 	}
 	hideMachine(t, dir)
-	run(t, dir, "tar", "--owner=0", "--group=0", "--numeric-owner", "-czf", stored+".tar.gz", ".")
+	// With kaas-origin, the unpacked files would be a copy, and get gaps.
+	run(t, dir, "tar", "--owner=0", "--group=0", "--numeric-owner", "--exclude=kaas-origin",
+		"-czf", stored+".tar.gz", ".")
 }
 
 var machineIDs = regexp.MustCompile(`"(machine|device|disk)":"[^"]*"`)
