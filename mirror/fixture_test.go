@@ -297,11 +297,13 @@ func (p *pair) cut() {
 
 func (p *pair) mend() { p.link.leadTo(p.source.address) }
 
-// snapshotSource restarts the source, and returns a copy of its directory.
+// snapshotSource restarts the source, and returns a copy of its directory. The source takes that
+// for the original, as it does with a disk that was rolled back.
 func (p *pair) snapshotSource() string {
 	must(p.t, p.source.Close())
 	snapshot := testutil.MemoryDir(p.t)
 	must(p.t, os.CopyFS(snapshot, os.DirFS(p.source.dir)))
+	must(p.t, os.Remove(snapshot+"/kaas-origin"))
 	p.source = startBrokerIn(p.t, p.source.dir)
 	p.mend()
 	return snapshot
