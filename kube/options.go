@@ -33,6 +33,8 @@ type ReconcilerOptions struct {
 	// ExistingPartitions returns how many partitions of a topic are on disk, or 0 if that is not
 	// known. It may be nil.
 	ExistingPartitions func(topic string, id meta.UUID) int32
+	// Reserved is ReconcilerHooks.Reserved.
+	Reserved func(meta.Object) error
 	// InternalTopicsMayGrow is controller.unstable.allow.internal.coordinator.partition.increase.
 	InternalTopicsMayGrow bool
 }

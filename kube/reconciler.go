@@ -247,13 +247,21 @@ func (r *Reconciler) reconcileName(name string) {
 
 // compareClaims orders resources that claim one name: one that holds a topic
 // before one that doesn't, so that a forged or copied timestamp never takes a
-// topic with data away; then the older; then by name.
+// topic with data away; then one that the brokers serve; then the older; then by name.
 func (r *Reconciler) compareClaims(a, b *meta.KafkaTopic) int {
 	holdsA, holdsB := r.holdsTopic(a), r.holdsTopic(b)
 	switch {
 	case holdsA && !holdsB:
 		return -1
 	case holdsB && !holdsA:
+		return 1
+	}
+	// Both have an id if one got it while the namespace of the other could not be read.
+	servedA, servedB := a.WhyNotServed(a.Status.TopicID) == "", b.WhyNotServed(b.Status.TopicID) == ""
+	switch {
+	case servedA && !servedB:
+		return -1
+	case servedB && !servedA:
 		return 1
 	}
 	return meta.CompareAge(a, b)

@@ -20,6 +20,9 @@ type ReconcilerHooks struct {
 	Capacity *capacity.Ledger
 	// BrokerShareBytes does that in the operator. It returns a broker's memory for resources.
 	BrokerShareBytes func() int64
+	// Reserved returns an error if the name of a topic or user may belong to a resource that the
+	// store cannot show. The store's watches end when that changes.
+	Reserved func(meta.Object) error
 	// ExistingTopicID returns the id of the data on disk for a topic whose status has lost its id.
 	ExistingTopicID func(topic string) (meta.UUID, bool)
 	// ExistingPartitions returns how many partitions of that data are on disk, or 0 if that is not known.
@@ -100,6 +103,7 @@ func (r *Reconcilers) startTopics(ctx context.Context) error {
 			}
 			return config.CheckTopic(r.Config, topic, inForce, next)
 		},
+		Reserved:        r.Hooks.Reserved,
 		ExistingTopicID: r.Hooks.ExistingTopicID,
 		Accepted:        r.Hooks.PartitionsAccepted,
 
@@ -164,7 +168,7 @@ func (r *Reconcilers) startNamedConfigs(ctx context.Context, kind meta.Kind, key
 func (r *Reconcilers) StartUsers() {
 	checks := &userChecks{inForce: r.UserInForce}
 	options := UserOptions{
-		Store: r.Store, Logger: r.Logger, Keys: r.Keys, Passwords: r.Passwords,
+		Store: r.Store, Logger: r.Logger, Keys: r.Keys, Passwords: r.Passwords, Reserved: r.Hooks.Reserved,
 		Check:         checks.spec,
 		FirstList:     func(objects []meta.Object) { checks.stored = auth.NewStoredHosts(objects) },
 		CheckHosts:    checks.hosts,

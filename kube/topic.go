@@ -31,6 +31,19 @@ type refusal struct{ reason, message string }
 
 func (r *refusal) Error() string { return r.reason + ": " + r.message }
 
+const reasonNameReserved = "NameReserved"
+
+// checkReserved applies ReconcilerHooks.Reserved to a resource that does not have its name yet.
+func checkReserved(reserved func(meta.Object) error, object meta.Object) *refusal {
+	if reserved == nil {
+		return nil
+	}
+	if err := reserved(object); err != nil {
+		return &refusal{reasonNameReserved, err.Error()}
+	}
+	return nil
+}
+
 // desired is the status of the resource that has its Kafka name. A spec that is
 // refused changes nothing of what is in force: it is taken whole or not at all.
 func (r *Reconciler) desired(topic *meta.KafkaTopic) meta.KafkaTopicStatus {
@@ -110,6 +123,9 @@ func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatu
 	if isNew {
 		if err := meta.ValidateTopicName(name); err != nil {
 			return inForce, &refusal{"InvalidTopicName", err.Error()}
+		}
+		if because := checkReserved(r.options.Reserved, topic); because != nil {
+			return inForce, because
 		}
 		if other := r.collision(name); other != "" {
 			return inForce, &refusal{"TopicNameCollision", fmt.Sprintf("topic %s collides with %s: names that differ only in '.' and '_' cannot coexist", name, other)}

@@ -34,6 +34,8 @@ type UserOptions struct {
 	FirstList func([]meta.Object)
 	// CheckEnforced, if set, says why the broker cannot enforce the ACLs of an accepted spec.
 	CheckEnforced func(*meta.KafkaUser) error
+	// Reserved is ReconcilerHooks.Reserved.
+	Reserved func(meta.Object) error
 	// Keys gets the keys of the users' passwords. It may be nil.
 	Keys *SecretKeys
 	// Passwords, if set, takes over the Secrets and the keys. The reconciler then writes nothing
@@ -335,13 +337,20 @@ func reportHiddenQuotas(user *meta.KafkaUser, status *meta.KafkaUserStatus) {
 	}
 }
 
+const reasonUserNameConflict = "UserNameConflict"
+
 // checkSpec returns why a user's spec is not accepted, or nil.
 func (r *UserReconciler) checkSpec(user *meta.KafkaUser) *refusal {
 	for _, claim := range r.byName[user.KafkaName()] {
 		if other := r.users[claim]; meta.CompareAge(other, user) < 0 {
-			return &refusal{"UserNameConflict", fmt.Sprintf(
+			return &refusal{reasonUserNameConflict, fmt.Sprintf(
 				"user %s belongs to the older KafkaUser %s; give this one another spec.userName or remove it",
 				user.KafkaName(), other.Metadata.Name)}
+		}
+	}
+	if was := meta.ReadyCondition(user); was == nil || was.Reason == reasonUserNameConflict || was.Reason == reasonNameReserved {
+		if because := checkReserved(r.options.Reserved, user); because != nil {
+			return because
 		}
 	}
 	if len(user.Spec.Unresolved) > 0 {

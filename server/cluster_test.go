@@ -72,6 +72,11 @@ func (quietRemote) Survivor(context.Context, meta.Object) (meta.Object, error) {
 func (quietRemote) ReportRefusedSchemas(func() bool) (stop func())             { return func() {} }
 func (quietRemote) Close() error                                               { return nil }
 
+func (r quietRemote) ListSeen(ctx context.Context, kind meta.Kind) ([]meta.Object, map[string]error, string, error) {
+	objects, revision, err := r.List(ctx, kind)
+	return objects, nil, revision, err
+}
+
 // soleLeases makes the only broker the controller, and counts it as live.
 type soleLeases struct{}
 

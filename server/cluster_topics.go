@@ -76,6 +76,7 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 		StandaloneConfigs: func() ([]*meta.KafkaBrokerConfig, error) { return standaloneBrokerConfigs(home) },
 
 		InternalTopicsMayGrow: s.config.ControllerUnstableAllowInternalCoordinatorPartitionIncrease,
+		ListSeen:              o.upstream.ListSeen,
 		Predates:              o.upstream.Predates,
 		LostTopics:            removals.LostTopics,
 		KeptTopics:            removals.KeptTopics,

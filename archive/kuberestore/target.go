@@ -85,6 +85,16 @@ func (t *Target) withStore(ctx context.Context, use func(meta.ResourceStore, map
 	if err != nil {
 		return err
 	}
+	// The resources of a namespace that cannot be read would pass for missing, and keep a mistaken retention.
+	_, unseen, _, err := store.ListSeen(ctx, meta.KindTopic)
+	for _, reason := range unseen {
+		if errors.Is(reason, meta.ErrForbidden) {
+			err = errors.Join(err, reason)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("cannot list the topics of all watched namespaces; are their RoleBindings in place? %w", err)
+	}
 	return use(store, present)
 }
 

@@ -105,3 +105,6 @@ func Eventually(t *testing.T, what string, condition func() bool) {
 
 // Signal sends a signal to the program.
 func (p *Process) Signal(signal syscall.Signal) error { return p.run.Process.Signal(signal) }
+
+// Pid returns the id of the process.
+func (p *Process) Pid() int { return p.run.Process.Pid }

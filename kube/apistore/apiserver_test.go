@@ -246,6 +246,43 @@ spec: {policyName: NAMESPACE, validationActions: [Deny]}
 	}
 }
 
+func TestCrowdedNamespaceIsJudgedInRounds(t *testing.T) {
+	testutil.Nightly(t, "waits for several lists")
+	n := newNamespace(t)
+	const count = 60
+	var manifests strings.Builder
+	for i := range count {
+		manifests.WriteString(manifest(meta.KindTopic, fmt.Sprintf("name: t%d, annotations: {a: %s}", i, strings.Repeat("x", 64<<10))))
+	}
+	n.apply(manifests.String())
+	store, judged, mostListed := n.open(), map[string]bool{}, 0
+	testutil.Eventually(t, func() error {
+		objects, _, err := store.List(t.Context(), meta.KindTopic)
+		testutil.Must(t, err)
+		mostListed = max(mostListed, len(objects))
+		for _, object := range objects {
+			if topic := object.(*meta.KafkaTopic); !judged[topic.Metadata.Name] {
+				topic.Status.ObservedGeneration = 1
+				_, err := store.UpdateStatus(t.Context(), topic)
+				testutil.Must(t, err)
+				judged[topic.Metadata.Name] = true
+			}
+		}
+		if len(judged) < count {
+			return fmt.Errorf("%d resources are judged", len(judged))
+		}
+		return nil
+	})
+	if mostListed == count {
+		t.Error("the store has held all resources")
+	}
+	n.kubectl("delete", "kafkatopics", "--all", "--wait=false")
+	testutil.Eventually(t, func() error {
+		_, unseen, _, err := store.ListSeen(t.Context(), meta.KindTopic)
+		return errors.Join(err, unseen[n.name])
+	})
+}
+
 // The tests below disturb the shared API server, so no test of this package may be parallel at the top.
 
 func TestCRDDeletedAndAppliedAgain(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kaas/meta"
@@ -18,8 +19,11 @@ import (
 // never changed.
 type kindCache struct {
 	kind meta.Kind
-	// endWatchesAtGaps is set before the reflectors start; see Store.EndWatchesAtGaps.
+	// endWatchesAtGaps and rule are set before the reflectors start; see Store.EndWatchesAtGaps.
 	endWatchesAtGaps bool
+	rule             backlogRule
+	// listProgress counts the objects that lists have read.
+	listProgress atomic.Int64
 
 	mu sync.Mutex
 	// +checklocks:mu
@@ -28,6 +32,14 @@ type kindCache struct {
 	sources map[string]*sourceState // by namespace
 	// +checklocks:mu
 	history history
+	// unseen is the result of Store.ListSeen.
+	// +checklocks:mu
+	unseen map[string]error
+	// backlogBytes is the size of the backlog among objects, and trimmedBytes the least since the last trim.
+	// +checklocks:mu
+	backlogBytes int64
+	// +checklocks:mu
+	trimmedBytes int64
 	// changed is closed at the next change of anything above. It is nil while nobody waits.
 	// +checklocks:mu
 	changed chan struct{}
@@ -51,7 +63,7 @@ func newKindCache(kind meta.Kind, namespaces []string) *kindCache {
 	for _, namespace := range namespaces {
 		sources[namespace] = &sourceState{gone: make(map[string]*meta.ObjectMeta)}
 	}
-	return &kindCache{kind: kind, objects: make(map[string]meta.Object), sources: sources}
+	return &kindCache{kind: kind, objects: make(map[string]meta.Object), sources: sources, unseen: make(map[string]error)}
 }
 
 // parseVersion relies on KEP-5504: the resourceVersions of one resource are growing integers.
@@ -151,12 +163,13 @@ func (c *kindCache) apply(namespace string, changed *item, deleted bool) {
 	if last := state.gone[metadata.Name]; last != nil && !c.stillHas(state, last) {
 		delete(state.gone, metadata.Name)
 	}
+	c.trimIfDue()
 	c.notify()
 }
 
 // replace takes a complete list and records how it differs from the cache. Deletions come first,
 // so that a name is free before its next owner appears.
-func (c *kindCache) replace(namespace string, items []*item, resourceVersion string) {
+func (c *kindCache) replace(namespace string, items []*item, crowded map[string]bool, resourceVersion string) {
 	listed := make(map[string]bool, len(items))
 	for _, i := range items {
 		listed[i.object.Meta().Name] = true
@@ -172,9 +185,11 @@ func (c *kindCache) replace(namespace string, items []*item, resourceVersion str
 	for _, i := range items {
 		c.put(i)
 	}
-	if c.endWatchesAtGaps && c.history.revision != before {
-		c.history = history{revision: c.history.revision}
+	partial := c.replaceUnseen(namespace, crowded)
+	if (c.endWatchesAtGaps || partial) && c.history.revision != before {
+		c.endWatches()
 	}
+	c.trimIfDue()
 	state := c.sources[namespace]
 	state.version, state.err = parseVersion(resourceVersion), nil
 	for name, last := range state.gone {
@@ -198,7 +213,9 @@ func (c *kindCache) put(i *item) {
 		if eventType = meta.Modified; i.badStatus {
 			meta.ShareStatus(i.object, old) // without its status, a topic would look deleted
 		}
+		c.backlogBytes -= c.rule.bytesOf(old)
 	}
+	c.backlogBytes += c.rule.bytesOf(i.object)
 	c.objects[metadata.Name] = i.object
 	c.history.add(change{eventType, i.object, i.size})
 }
@@ -207,6 +224,7 @@ func (c *kindCache) put(i *item) {
 func (c *kindCache) remove(name string, size int) {
 	if old := c.objects[name]; old != nil {
 		delete(c.objects, name)
+		c.backlogBytes -= c.rule.bytesOf(old)
 		c.history.add(change{meta.Deleted, old, size})
 	}
 }
@@ -218,12 +236,13 @@ func (c *kindCache) lookup(name string) meta.Object {
 }
 
 // snapshot returns the cached objects themselves, sorted by name.
-func (c *kindCache) snapshot() ([]meta.Object, uint64) {
+func (c *kindCache) snapshot() (_ []meta.Object, unseen map[string]error, _ uint64) {
 	c.mu.Lock()
 	objects, revision := slices.AppendSeq(make([]meta.Object, 0, len(c.objects)), maps.Values(c.objects)), c.history.revision
+	unseen = maps.Clone(c.unseen)
 	c.mu.Unlock()
 	slices.SortFunc(objects, func(a, b meta.Object) int { return strings.Compare(a.Meta().Name, b.Meta().Name) })
-	return objects, revision
+	return objects, unseen, revision
 }
 
 // expectation is what the store had seen of one source when a List began. Later writes do not
@@ -245,7 +264,7 @@ func (c *kindCache) expectations() map[string]*expectation {
 
 // awaitCurrent waits until every source is watching and has caught up with the store.
 func (c *kindCache) awaitCurrent(ctx context.Context, closed <-chan struct{}) error {
-	expected := c.expectations()
+	expected, progress := c.expectations(), c.listProgress.Load()
 	timeout := time.NewTimer(kubernetesRequestTimeout)
 	defer timeout.Stop()
 	for ctx.Err() == nil {
@@ -259,7 +278,11 @@ func (c *kindCache) awaitCurrent(ctx context.Context, closed <-chan struct{}) er
 		case <-closed:
 			return errClosed
 		case <-timeout.C:
-			return fmt.Errorf("%s: %w: %w", plural(c.kind), meta.ErrUnavailable, errNoResponse)
+			if progress == c.listProgress.Load() {
+				return fmt.Errorf("%s: %w: %w", plural(c.kind), meta.ErrUnavailable, errNoResponse)
+			}
+			progress = c.listProgress.Load()
+			timeout.Reset(kubernetesRequestTimeout)
 		}
 	}
 	return fmt.Errorf("%s: %w: %w", plural(c.kind), meta.ErrUnavailable, ctx.Err())
@@ -271,6 +294,9 @@ func (c *kindCache) check(expected map[string]*expectation) (<-chan struct{}, er
 	defer c.mu.Unlock()
 	current := true
 	for namespace, state := range c.sources {
+		if !c.isAwaited(namespace) {
+			continue
+		}
 		if state.err != nil {
 			return nil, state.err
 		}

@@ -7,6 +7,9 @@
 // store has written or read, and fails with meta.ErrUnavailable while a reflector cannot list or
 // watch. Open watches stay open during an outage and get the difference afterwards.
 //
+// A team cannot make List fail or fill the memory with refused resources. The cache leaves out a
+// watched namespace that may not be read, and part of a large backlog; see [Store.ListSeen].
+//
 // An object belongs to the store if its label kaas.io/cluster fits and it has no
 // deletionTimestamp, unless its namespace may not use its name (see refused.go). All others do not
 // exist for the store and are never written.

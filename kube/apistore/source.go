@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
+	"maps"
+	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -18,15 +20,13 @@ import (
 
 	"kaas/internal/clock"
 	"kaas/meta"
+	"kaas/obs"
 )
 
 const (
 	// kubernetesRequestTimeout bounds one request to the API server. It is above the 10 s that an
 	// admission webhook gets by default, and below the 30 s that Kafka's clients wait.
 	kubernetesRequestTimeout = 15 * time.Second
-	// kubernetesListPage is the number of objects in one response to a list. It bounds the JSON
-	// that is in memory at once.
-	kubernetesListPage = 500
 	// kubernetesMinBackoff is the wait before the first new list after a watch has ended.
 	kubernetesMinBackoff = 50 * time.Millisecond
 	// kubernetesMaxBackoff is the longest wait between failed lists, and so the time in which a
@@ -34,6 +34,10 @@ const (
 	kubernetesMaxBackoff = 2 * time.Second
 	// kubernetesNotInstalledRetry takes its place for an optional kind, which a cluster may lack for good.
 	kubernetesNotInstalledRetry = 10 * time.Second
+	// A crowded namespace is listed again when its changes have paused for crowdedQuiet plus the time
+	// of a list, or when they have gone on for crowdedMaxWait.
+	crowdedQuiet   = time.Second
+	crowdedMaxWait = time.Minute
 )
 
 // source feeds a kindCache with the objects of one namespace, or of all. It is both the
@@ -44,8 +48,20 @@ type source struct {
 	kind      meta.Kind
 	namespace string
 
-	// failure is the error that was logged last. Only the goroutine of run uses it.
+	// The fields below belong to the goroutine of run, and to a list for which that waits.
+
+	// failure is the error that was logged last.
 	failure string
+	// crowded and listDuration are those of the last list.
+	crowded         map[string]bool
+	listDuration    time.Duration
+	crowdedWarnings obs.Limited
+	// publish gives the last list to the cache. It is nil once that is done.
+	publish   func()
+	forbidden bool
+	// relist ends the watch. relistBy is zero while it is stopped.
+	relist   *time.Timer
+	relistBy time.Time
 }
 
 func (s *source) location() location { return location{kind: s.kind, namespace: s.namespace} }
@@ -54,13 +70,14 @@ func (s *source) location() location { return location{kind: s.kind, namespace: 
 // off for up to a minute.
 func (s *source) run() {
 	ctx := s.store.ctx
+	s.crowdedWarnings.Every = time.Minute
 	functions := &cache.ListWatch{ListWithContextFunc: s.list, WatchFuncWithContext: s.watch}
 	reflector := cache.NewReflectorWithOptions(cache.ToListWatcherWithWatchListSemantics(functions, s), &item{}, s,
 		cache.ReflectorOptions{Name: s.location().String(), TypeDescription: string(s.kind)})
 	backoff := clock.Backoff{First: kubernetesMinBackoff, Max: kubernetesMaxBackoff}
 	for ctx.Err() == nil {
 		started := time.Now()
-		err := reflector.ListAndWatchWithContext(ctx)
+		err := s.listAndWatch(ctx, reflector)
 		if ctx.Err() != nil {
 			return
 		}
@@ -76,6 +93,29 @@ func (s *source) run() {
 	}
 }
 
+func (s *source) listAndWatch(ctx context.Context, reflector *cache.Reflector) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s.relist, s.relistBy = time.AfterFunc(math.MaxInt64, cancel), time.Time{}
+	defer s.relist.Stop()
+	if err := reflector.ListAndWatchWithContext(ctx); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// apply also schedules a list if the event may have made space for what was left out.
+func (s *source) apply(changed *item, deleted bool) {
+	s.cache.apply(s.namespace, changed, deleted)
+	if !s.cache.isCrowded(changed.object.Meta().Namespace) {
+		return
+	}
+	if s.relistBy.IsZero() {
+		s.relistBy = time.Now().Add(crowdedMaxWait)
+	}
+	s.relist.Reset(min(crowdedQuiet+s.listDuration, time.Until(s.relistBy)))
+}
+
 func (s *source) ended(err error) {
 	if err == nil { // the watch has expired or was cut; the next list tells which
 		s.cache.setState(s.namespace, false, nil)
@@ -84,13 +124,21 @@ func (s *source) ended(err error) {
 	if cause, ok := errors.AsType[*readError](err); ok {
 		err = cause
 	}
+	s.publish = nil
+	ofTeam := s.namespace != allNamespaces && s.namespace != s.store.scope.namespace
+	if ofTeam && errors.Is(err, meta.ErrForbidden) {
+		s.forbidden = true
+		s.cache.forbid(s.namespace, err)
+	}
 	s.cache.setState(s.namespace, false, err)
 	if s.failure == err.Error() {
 		return
 	}
 	s.failure = err.Error()
 	message := "cannot watch Kubernetes resources; retrying"
-	if errors.Is(err, meta.ErrNotInstalled) {
+	if s.forbidden {
+		message = "cannot read a watched namespace; its resources stay as they were until the RoleBindings are back"
+	} else if errors.Is(err, meta.ErrNotInstalled) {
 		message = "resources of one kind are ignored until its CRD and RBAC rules are installed; all others work"
 	}
 	s.store.logger.Warn(message, "resources", s.location().String(), "error", err)
@@ -120,40 +168,6 @@ func (s *source) request() *rest.Request {
 	return request
 }
 
-// list ignores the reflector's resourceVersion and reads the latest state. An API server that lags
-// could answer with an older one, in which topics would look deleted. Pages bound the memory.
-func (s *source) list(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
-	s.cache.beginList(s.namespace)
-	list := &itemList{}
-	for next := ""; ; {
-		request := s.request().Param("limit", strconv.Itoa(kubernetesListPage))
-		if next != "" {
-			request.Param("continue", next)
-		}
-		body, err := send(ctx, s.location(), request)
-		if err != nil {
-			return nil, &readError{err}
-		}
-		var page struct {
-			Metadata metav1.ListMeta
-			Items    []json.RawMessage
-		}
-		if err := json.Unmarshal(body, &page); err != nil || page.Metadata.ResourceVersion == "" {
-			return nil, &readError{fmt.Errorf("%s: the response is not a Kubernetes list", s.location())}
-		}
-		for _, text := range page.Items {
-			decoded, err := s.store.scope.decode(s.kind, text)
-			if err != nil {
-				return nil, &readError{err}
-			}
-			list.Items = append(list.Items, decoded)
-		}
-		if list.ResourceVersion, next = page.Metadata.ResourceVersion, page.Metadata.Continue; next == "" {
-			return list, nil
-		}
-	}
-}
-
 func (s *source) watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
 	seconds := *options.TimeoutSeconds
 	// The server ends the watch at its timeout. The deadline is for one that has stopped responding.
@@ -168,6 +182,10 @@ func (s *source) watch(ctx context.Context, options metav1.ListOptions) (watch.I
 		cancel()
 		return nil, &readError{translate(ctx, s.location(), err)}
 	}
+	if s.publish != nil {
+		s.publish()
+	}
+	s.forbidden = false
 	s.cache.setState(s.namespace, true, nil)
 	if s.failure != "" {
 		s.failure = ""
@@ -219,24 +237,33 @@ func (s *source) Add(object any) error { return s.Update(object) }
 func (s *source) Update(object any) error {
 	changed := object.(*item)
 	s.logProblems(changed)
-	s.cache.apply(s.namespace, changed, !changed.ours)
+	s.apply(changed, !changed.ours)
 	return nil
 }
 
 func (s *source) Delete(object any) error {
-	s.cache.apply(s.namespace, object.(*item), true)
+	s.apply(object.(*item), true)
 	return nil
 }
 
 func (s *source) Replace(objects []any, resourceVersion string) error {
-	items := make([]*item, 0, len(objects))
-	for _, object := range objects {
-		if listed := object.(*item); listed.ours {
-			s.logProblems(listed)
-			items = append(items, listed)
-		}
+	items := make([]*item, len(objects))
+	for i, object := range objects {
+		items[i] = object.(*item)
+		s.logProblems(items[i])
 	}
-	s.cache.replace(s.namespace, items, resourceVersion)
+	s.publish = func() {
+		s.publish = nil
+		if len(s.crowded) > 0 {
+			s.crowdedWarnings.Warn(s.store.logger, "too many resources are refused or wait for their status, so only some of them are read",
+				"kind", s.kind, "namespaces", slices.Sorted(maps.Keys(s.crowded)))
+		}
+		s.cache.replace(s.namespace, items, s.crowded, resourceVersion)
+	}
+	// With the right to list but not to watch, the objects would come and go with each attempt.
+	if !s.forbidden {
+		s.publish()
+	}
 	return nil
 }
 

@@ -99,6 +99,7 @@ func (s *Store) cacheOf(kind meta.Kind) (*kindCache, error) {
 	if c == nil {
 		c = newKindCache(kind, s.scope.namespacesOf(kind))
 		c.endWatchesAtGaps = s.endWatchesAtGaps
+		c.rule = backlogRule{ownNamespace: s.scope.namespace, everyACLRestricts: s.config.AllowEveryoneIfNoACLFound}
 		s.caches[kind] = c
 		for _, namespace := range s.scope.namespacesOf(kind) {
 			s.running.Go((&source{store: s, cache: c, kind: kind, namespace: namespace}).run)
@@ -142,17 +143,10 @@ func (s *Store) get(ctx context.Context, at location) (meta.Object, error) {
 	return found.object, nil
 }
 
-// List implements meta.ResourceStore.
+// List implements meta.ResourceStore. A caller that acts on the absence of an object uses ListSeen.
 func (s *Store) List(ctx context.Context, kind meta.Kind) ([]meta.Object, string, error) {
-	c, err := s.currentCache(ctx, kind)
-	if err != nil {
-		return nil, "", err
-	}
-	objects, revision := c.snapshot()
-	for i, object := range objects {
-		objects[i] = object.Clone()
-	}
-	return objects, formatRevision(revision), nil
+	objects, _, revision, err := s.ListSeen(ctx, kind)
+	return objects, revision, err
 }
 
 func (s *Store) currentCache(ctx context.Context, kind meta.Kind) (*kindCache, error) {

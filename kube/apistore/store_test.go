@@ -122,9 +122,9 @@ func TestUpdateSendsOnlyTheDifference(t *testing.T) {
 func TestNewListBecomesEvents(t *testing.T) {
 	c := newKindCache(meta.KindTopic, []string{"home", "shop"})
 	c.apply("shop", decodeTopic(t, `"namespace":"shop","name":"deleted","resourceVersion":"1"`, ""), false)
-	c.replace("home", []*item{version(t, "same", "1", 1), version(t, "changed", "2", 2), version(t, "deleted", "3", 3), version(t, "again", "4", 4)}, "4")
-	_, revision := c.snapshot()
-	c.replace("home", []*item{version(t, "same", "1", 1), version(t, "changed", "2", 5), version(t, "again", "5", 6), version(t, "new", "6", 7)}, "8")
+	c.replace("home", []*item{version(t, "same", "1", 1), version(t, "changed", "2", 2), version(t, "deleted", "3", 3), version(t, "again", "4", 4)}, nil, "4")
+	_, _, revision := c.snapshot()
+	c.replace("home", []*item{version(t, "same", "1", 1), version(t, "changed", "2", 5), version(t, "again", "5", 6), version(t, "new", "6", 7)}, nil, "8")
 	changes, _, _ := c.changesAfter(revision)
 	var got []string
 	for _, change := range changes {
@@ -144,7 +144,7 @@ func TestListWaitsForWhatTheStoreHasSeen(t *testing.T) {
 		}
 	}
 	wantWaiting("before the first list", true)
-	c.replace("home", nil, "1")
+	c.replace("home", nil, nil, "1")
 	c.setState("home", true, nil)
 	wantWaiting("after it", false)
 
@@ -160,7 +160,7 @@ func TestListWaitsForWhatTheStoreHasSeen(t *testing.T) {
 
 	c.expectVersion("home", "100")
 	c.beginList("home")
-	c.replace("home", nil, "50")
+	c.replace("home", nil, nil, "50")
 	c.setState("home", true, nil)
 	wantWaiting("after a restore of etcd", false)
 

@@ -68,7 +68,7 @@ func (s *Store) Watch(ctx context.Context, kind meta.Kind, revision string) (<-c
 		if err := c.awaitCurrent(ctx, w.closed); err != nil {
 			return nil, err
 		}
-		w.initial, w.revision = c.snapshot()
+		w.initial, _, w.revision = c.snapshot()
 	} else {
 		w.revision, err = strconv.ParseUint(revision, 10, 64)
 		if _, _, remembered := c.changesAfter(w.revision); err != nil || !remembered {

@@ -79,6 +79,9 @@ type Options struct {
 
 	// InternalTopicsMayGrow is controller.unstable.allow.internal.coordinator.partition.increase.
 	InternalTopicsMayGrow bool
+	// ListSeen takes the place of Upstream.List, and names the namespaces whose objects it may lack. With
+	// meta.ErrForbidden it lacks all of them, and otherwise only some that have not been accepted.
+	ListSeen func(context.Context, meta.Kind) (_ []meta.Object, unseen map[string]error, revision string, _ error)
 	// Predates reports whether the upstream store's state is older than this version of an object.
 	Predates func(meta.Object) bool
 	// LostTopics returns, by Kafka name, the topics in the trash that the next resource of that name restores.
@@ -209,11 +212,12 @@ func (c *Cache) load() error {
 func (c *Cache) newLoop(kind meta.Kind) *watch.Loop {
 	var retry, sweep *watch.Task
 	var rest clock.PassDelay
+	lists := &listObserver{ResourceStore: c.options.Upstream, cache: c}
 	loop := watch.New(watch.Options{
-		Store: listObserver{c.options.Upstream, c}, Kinds: []meta.Kind{kind},
+		Store: lists, Kinds: []meta.Kind{kind},
 		Logger:   obs.Discard(), // listObserver logs
 		MaxBatch: limits.ResourceBatch, MaxBackoff: limits.ResourceCacheRetry,
-		Sync: func(_ context.Context, objects []meta.Object) { c.sync(kind, objects) },
+		Sync: func(_ context.Context, objects []meta.Object) { c.sync(kind, objects, lists.unseen) },
 		Apply: func(ctx context.Context, batch iter.Seq[meta.Event]) {
 			clock.Sleep(ctx, rest.Left())
 			events := slices.Collect(batch)
@@ -248,13 +252,13 @@ func (c *Cache) newLoop(kind meta.Kind) *watch.Loop {
 	return loop
 }
 
-func (c *Cache) sync(kind meta.Kind, objects []meta.Object) {
+func (c *Cache) sync(kind meta.Kind, objects []meta.Object, unseen map[string]error) {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
 	if kind == meta.KindTopic {
-		c.syncTopics(objects)
+		c.syncTopics(objects, unseen)
 	} else {
-		c.syncObjects(kind, objects)
+		c.syncObjects(kind, objects, unseen)
 	}
 	c.mu.Lock()
 	v := c.views[kind]
@@ -291,12 +295,18 @@ func (c *Cache) flush() error {
 type listObserver struct {
 	meta.ResourceStore
 	cache *Cache
+	// unseen is that of the last list. It belongs to the goroutine of the loop.
+	unseen map[string]error
 }
 
-func (o listObserver) List(ctx context.Context, kind meta.Kind) ([]meta.Object, string, error) {
+func (o *listObserver) List(ctx context.Context, kind meta.Kind) (objects []meta.Object, revision string, err error) {
 	bounded, cancel := context.WithTimeout(ctx, resourceCacheListTimeout)
 	defer cancel()
-	objects, revision, err := o.ResourceStore.List(bounded, kind)
+	if listSeen := o.cache.options.ListSeen; listSeen != nil {
+		objects, o.unseen, revision, err = listSeen(bounded, kind)
+	} else {
+		objects, revision, err = o.ResourceStore.List(bounded, kind)
+	}
 	if err != nil && ctx.Err() == nil {
 		o.cache.listFailed(kind, err)
 	}

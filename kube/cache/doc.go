@@ -11,6 +11,7 @@
 //     topics when Kubernetes has lost their resources (lost.go).
 //   - A resource that names unclaimed data on the volume is held back until it has that data's id. The
 //     cache asks the operator for the id with the annotation meta.TopicIDAnnotation.
+//   - A topic stays, and keeps its name, while its resource cannot be seen (unseen.go).
 //   - The recovery of a resource keeps the retention that was in force (retention.go).
 //
 // docs/dev/formats/kubernetes.md describes the file. ConfigSecret keeps the passwords of the

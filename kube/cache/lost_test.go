@@ -84,7 +84,7 @@ func TestOlderStateOfTheAPIServerLosesTopics(t *testing.T) {
 	f, _ := startWithOrders(t)
 	f.writeMu.Lock()
 	f.options.Predates = func(object meta.Object) bool { return object.Meta().Name == "orders" }
-	f.syncTopics([]meta.Object{witness("w")})
+	f.syncTopics([]meta.Object{witness("w")}, nil)
 	f.writeMu.Unlock()
 	f.mustServe("orders:1x2 " + servedWitness)
 }

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -47,7 +48,7 @@ func mayDiffer(saved, now meta.Object) bool {
 }
 
 // +checklocks:c.writeMu
-func (c *Cache) syncObjects(kind meta.Kind, objects []meta.Object) {
+func (c *Cache) syncObjects(kind meta.Kind, objects []meta.Object, unseen map[string]error) {
 	var events []meta.Event
 	listed := make(map[string]meta.Object, len(objects))
 	for _, object := range objects {
@@ -59,9 +60,15 @@ func (c *Cache) syncObjects(kind meta.Kind, objects []meta.Object) {
 		if k.Kind != kind || k.Gone {
 			continue
 		}
-		now := listed[k.Name]
+		now, whyUnseen := listed[k.Name], unseen[e.object.Meta().Namespace]
+		if errors.Is(whyUnseen, meta.ErrForbidden) {
+			continue
+		}
 		if now == nil {
 			events = append(events, meta.Event{Type: meta.Deleted, Object: e.object})
+		}
+		if ready := meta.ReadyCondition(e.object); whyUnseen != nil && (ready == nil || ready.Status != "True") {
+			continue // it is left out of the list, and not lost
 		}
 		if was := e.object.Meta(); now == nil || now.Meta().UID != was.UID || now.Meta().Generation < was.Generation {
 			missing = append(missing, e.object)

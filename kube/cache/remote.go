@@ -12,6 +12,8 @@ type RemoteStore interface {
 	meta.ResourceStore
 	// EndWatchesAtGaps makes each Deleted event one that the API server has sent.
 	EndWatchesAtGaps()
+	// ListSeen is the function for Options.ListSeen.
+	ListSeen(context.Context, meta.Kind) (_ []meta.Object, unseen map[string]error, revision string, _ error)
 	// Predates is the function for Options.Predates.
 	Predates(meta.Object) bool
 	// Survivor is the function for Options.Survivor.

@@ -19,6 +19,10 @@ type topicState struct {
 	resources map[string]*meta.KafkaTopic
 	// claims are the names of the resources that claim a Kafka name.
 	claims map[string][]string
+	// unseen has the namespaces whose resources the last list may have lacked, and unseenResources
+	// the resource names of the cached topics that it did lack in those.
+	unseen          map[string]error
+	unseenResources map[string]bool
 	// unclaimed is the data that the start found without a cached topic, by Kafka name.
 	unclaimed map[string]topicData
 	// replaced are the resources of unclaimed internal topics that are being deleted and created again,
@@ -106,7 +110,7 @@ func (c *Cache) loadTopics() {
 }
 
 // +checklocks:c.writeMu
-func (c *Cache) syncTopics(objects []meta.Object) {
+func (c *Cache) syncTopics(objects []meta.Object, unseen map[string]error) {
 	t := &c.topics
 	names := slices.Collect(maps.Keys(t.claims))
 	t.listed, t.resources, t.claims = true, make(map[string]*meta.KafkaTopic, len(objects)), make(map[string][]string, len(objects))
@@ -118,6 +122,7 @@ func (c *Cache) syncTopics(objects []meta.Object) {
 			names = append(names, k.Name)
 		}
 	}
+	c.noteUnseen(unseen)
 	c.noteLosses()
 	why := causeMissing
 	if len(objects) == 0 {
@@ -146,6 +151,7 @@ func (t *topicState) note(event meta.Event, names []string) []string {
 		return names
 	}
 	resource := topic.Metadata.Name
+	delete(t.unseenResources, resource)
 	if old := t.resources[resource]; old != nil {
 		name := old.ClaimedName()
 		if t.claims[name] = slices.DeleteFunc(t.claims[name], func(other string) bool { return other == resource }); len(t.claims[name]) == 0 {
@@ -347,6 +353,8 @@ func (c *Cache) whyItStays(cached, claim *meta.KafkaTopic) (string, *request) {
 		if reason = err.Error(); claim == nil {
 			return fmt.Sprintf("it is served as before (%s); declare it in a namespace that may use the name", reason), nil
 		}
+	} else if err := c.topics.whyUnseen(cached, claim); err != nil {
+		return fmt.Sprintf("it is served as before, because KafkaTopic %s cannot be seen: %v", cached.Metadata.Name, err), nil
 	} else if e := c.file.entries[topicKey(name)]; e.cause == causeLost && c.options.Volume.HasData(name, data.id) {
 		if reason = "Kubernetes has lost its resource"; claim == nil {
 			return c.awaitManifest(cached, e.at)
@@ -377,6 +385,9 @@ func (c *Cache) whyItWaits(d *decisions, name string, claim *meta.KafkaTopic) (s
 	if data, ok := c.topics.unclaimed[name]; ok && volume.Removed(name, data.id) {
 		delete(c.topics.unclaimed, name)
 	} else if ok && !(inForce(claim) && data.id == id && claim.Status.PartitionCount >= data.partitions) {
+		if held := c.whyReserved(claim); held != "" {
+			return held, nil
+		}
 		wanted := newRequest(claim, data)
 		if wanted != nil && wanted.delete {
 			successor := claim.Copy()
@@ -390,6 +401,9 @@ func (c *Cache) whyItWaits(d *decisions, name string, claim *meta.KafkaTopic) (s
 	}
 	// A topic that other brokers have begun to serve keeps its name.
 	if data, ok := d.lost[name]; ok && data.id != id && !volume.HasData(name, id) && !c.asksForTrashed(claim, data.id) {
+		if held := c.whyReserved(claim); held != "" {
+			return held, nil
+		}
 		return "the trash has the records of this name, whose resource was lost; " + needsID(claim, data), newRequest(claim, data)
 	}
 	if d.kept == nil && c.options.KeptTopics != nil {

@@ -31,6 +31,17 @@ func (r *Rule) Check(object meta.Object) error {
 	return nil
 }
 
+// Allows reports whether a resource of that namespace could have the object's name, and whether
+// that is because of a prefix. Otherwise the namespace is trusted with all names.
+func (r *Rule) Allows(namespace string, object meta.Object) (allowed, byPrefix bool) {
+	o := r.ownerOf(namespace + "/")
+	if o == nil {
+		return true, false
+	}
+	allowed = o.checkNames(object) == nil
+	return allowed, allowed
+}
+
 // Confine takes from an object what it must not have. If it returns an error, the object must have
 // no effect at all, and is unchanged.
 //

@@ -46,6 +46,7 @@ type Operator struct {
 	health   *obs.Health
 	registry *obs.Registry
 	checker  *checker
+	prefixes *prefixes.Rule
 
 	leading atomic.Bool
 	// events is set while the reconcilers run.
@@ -54,7 +55,8 @@ type Operator struct {
 
 // New returns an operator that does nothing until Run.
 func New(o Options) (*Operator, error) {
-	if _, err := prefixes.New(o.Config, o.Client.Namespace); err != nil {
+	rule, err := prefixes.New(o.Config, o.Client.Namespace)
+	if err != nil {
 		return nil, err
 	}
 	host, err := os.Hostname()
@@ -63,7 +65,7 @@ func New(o Options) (*Operator, error) {
 	}
 	op := &Operator{
 		config: o.Config, logger: o.Logger, version: o.Version, identity: host + "_" + rand.String(10),
-		health: &obs.Health{}, registry: obs.NewRegistry(),
+		health: &obs.Health{}, registry: obs.NewRegistry(), prefixes: rule,
 	}
 	if op.checker, err = newChecker(o.Client, o.Config, op.health, o.Logger); err != nil {
 		return nil, err
@@ -163,17 +165,16 @@ func (o *Operator) reconcile(ctx context.Context, client *client.Client, topicRe
 		leases:  client.Dynamic.Resource(lease.Resource).Namespace(client.Namespace),
 		cluster: o.config.KubernetesCluster(), logger: o.logger,
 	}
-	reconcilers := server.NewReconcilers(store, o.config, o.logger, kube.ReconcilerHooks{
+	names := &reservedNames{Store: store, prefixes: o.prefixes}
+	reconcilers := server.NewReconcilers(names, o.config, o.logger, kube.ReconcilerHooks{
+		Reserved:         names.check,
 		BrokerShareBytes: func() int64 { return memory.shareBytes(ctx) },
 	})
 	reconcilers.AllBrokers = true
 	keeper := userkeys.NewKeeper(userkeys.Options{
 		Client: client, ClusterName: o.config.KubernetesClusterName, Namespaces: o.config.KubernetesWatchNamespaces, Logger: o.logger,
 	})
-	reconcilers.Passwords = keeper
-	if refused != nil {
-		reconcilers.Passwords = keepKeysOfRefused(ctx, keeper, refused, o.logger)
-	}
+	reconcilers.Passwords = keepKeysOfHidden(ctx, keeper, o.logger, store, refused)
 	if err := reconcilers.Start(ctx); err != nil {
 		return err
 	}

@@ -1,11 +1,9 @@
 package operator
 
 import (
-	"context"
 	"log/slog"
 
 	"kaas/kube/apistore"
-	"kaas/kube/userkeys"
 	"kaas/meta"
 	"kaas/obs"
 )
@@ -26,29 +24,4 @@ func reportRefusals(refused *apistore.Store, events *eventSource, logger *slog.L
 		stopTopics()
 		source.stop()
 	}
-}
-
-// keysOfRefused keeps the keys of refused users too. Only they tell whether a Secret or an admin
-// request has set the password last, which matters when the prefix is back.
-type keysOfRefused struct {
-	*userkeys.Keeper
-	listRefused func() ([]meta.Object, string, error)
-	logger      *slog.Logger
-}
-
-func keepKeysOfRefused(ctx context.Context, keeper *userkeys.Keeper, refused *apistore.Store, logger *slog.Logger) keysOfRefused {
-	return keysOfRefused{keeper, func() ([]meta.Object, string, error) { return refused.List(ctx, meta.KindUser) }, logger}
-}
-
-// Retain implements kube.UserPasswords.
-func (k keysOfRefused) Retain(uids map[string]bool) {
-	users, _, err := k.listRefused()
-	if err != nil {
-		k.logger.Warn("cannot list the refused users; the keys of deleted users stay until the next list", "error", err)
-		return
-	}
-	for _, user := range users {
-		uids[user.Meta().UID] = true
-	}
-	k.Keeper.Retain(uids)
 }
