@@ -161,7 +161,7 @@ func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatu
 	if !newID.IsZero() {
 		inForce.TopicID = newID
 	} else if isNew {
-		inForce.TopicID = r.mint(name)
+		inForce.TopicID = r.mint(name, topic.Metadata.UID)
 		if r.options.ExistingPartitions != nil { // the next pass refuses a spec that differs
 			onDisk := r.options.ExistingPartitions(name, inForce.TopicID)
 			if onDisk > count || onDisk > 0 && fixedCount {
@@ -176,7 +176,7 @@ func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatu
 // taken: the resource's file was written anew by someone while no broker ran, or it
 // could not be read at the start and is whole only now. Not when the topic was
 // deleted and its data is about to go.
-func (r *Reconciler) mint(name string) meta.UUID {
+func (r *Reconciler) mint(name, uid string) meta.UUID {
 	if r.options.ExistingTopicID != nil {
 		id, ok := r.options.ExistingTopicID(name)
 		if ok && !id.IsZero() && len(r.byID[id]) == 0 && !r.options.Store.TopicDeleted(id) && !r.removed(id) {
@@ -184,7 +184,7 @@ func (r *Reconciler) mint(name string) meta.UUID {
 			return id
 		}
 	}
-	id := meta.NewUUID()
+	id := withChecksum(meta.NewUUID(), uid)
 	r.accepted(id, 0)
 	return id
 }

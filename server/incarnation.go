@@ -143,6 +143,13 @@ func (m *clusterMode) openPool(ctx context.Context, s *Server, i *incarnation) (
 		unverified = err != nil
 		return expected, err
 	}
+	if s.testLeases == nil {
+		var stop func()
+		if options.VetEmpty, stop, err = m.client.VetEmptyVolume(); err != nil {
+			return false, err
+		}
+		defer stop()
+	}
 	if i.pool, err = sharedvolume.Open(ctx, options); err != nil {
 		return false, err
 	}

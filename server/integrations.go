@@ -30,6 +30,9 @@ type Kubernetes interface {
 	ExpectedCluster(context.Context) (lineage.Cluster, error)
 	// ForgetCommand returns the command with which a user deletes those Leases.
 	ForgetCommand() string
+	// VetEmptyVolume returns a function that fails while the topics show that the cluster has run
+	// before, and the user has not given its volume up. stop releases what vet holds.
+	VetEmptyVolume() (vet func(context.Context) error, stop func(), _ error)
 	// AwaitNodeID returns when no other process runs with this broker's node.id.
 	AwaitNodeID(ctx context.Context, log assignment.Log, waiting func(reason string)) error
 	// StartLease does not wait for the API server.

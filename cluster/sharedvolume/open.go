@@ -47,6 +47,8 @@ type Options struct {
 	Expected func(context.Context) (lineage.Cluster, error)
 	// StartOver tells the user how to make Kubernetes forget the cluster.
 	StartOver string
+	// VetEmpty, if set, is asked before an empty volume becomes a new cluster's. Open waits while it fails.
+	VetEmpty func(context.Context) error
 
 	// Tests set these.
 	fs                         vfs.FS
@@ -58,6 +60,9 @@ func (o *Options) setDefaults() {
 	o.fs = cmp.Or(o.fs, vfs.OS)
 	o.lockWait = cmp.Or(o.lockWait, volumeLockWait)
 	o.migrationTimeout = cmp.Or(o.migrationTimeout, migrationTimeout)
+	if o.VetEmpty == nil {
+		o.VetEmpty = func(context.Context) error { return nil }
+	}
 	if o.Waiting == nil {
 		o.Waiting = func(string) {}
 	}
@@ -126,6 +131,9 @@ func open(ctx context.Context, m *migration) (*Pool, error) {
 	case !first.formatted && m.MustExist:
 		return nil, waitFor("%s is empty although the cluster has run before; mount its volume", first.Path)
 	case !first.formatted:
+		if err := m.VetEmpty(ctx); err != nil {
+			return nil, waitFor("%s is empty, and %w", first.Path, err)
+		}
 		return nil, cmp.Or(initialise(m.Options, first), errLookAgain)
 	}
 	pool, err := openHome(m.Options, first.Volume)
