@@ -230,12 +230,19 @@ const latest, earliest, earliestLocal = -1, -2, -4
 
 // gaps are those that restores and forced promotions have left. The helpers here number the records
 // without them.
-func (b *site) gaps(topic string) (gaps offsetgap.List) {
+func (b *site) gaps(topic string) offsetgap.List {
+	b.t.Helper()
+	_, gaps := b.listOffset(topic, latest)
+	return gaps
+}
+
+// listOffset sends the request itself, because kadm replaces the special timestamps.
+func (b *site) listOffset(topic string, timestamp int64) (offset int64, gaps offsetgap.List) {
 	b.t.Helper()
 	client := b.client()
 	defer client.Close()
 	asked := kmsg.NewListOffsetsRequestTopicPartition()
-	asked.Timestamp = latest
+	asked.Timestamp = timestamp
 	asked.UnknownTags.Set(offsetgap.Tag, nil)
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
@@ -245,10 +252,11 @@ func (b *site) gaps(topic string) (gaps offsetgap.List) {
 			return err
 		}
 		answer := response.Topics[0].Partitions[0]
+		offset = answer.Offset
 		answer.UnknownTags.Each(func(_ uint32, content []byte) { gaps, err = offsetgap.Decode(content) })
 		return errors.Join(err, kerr.ErrorForCode(answer.ErrorCode))
 	})
-	return gaps
+	return offset, gaps
 }
 
 // offsetOf returns the offset of the record with a number.
@@ -261,18 +269,9 @@ func offsetOf(gaps offsetgap.List, number int64) int64 {
 	return number
 }
 
-func (b *site) offset(topic string, timestamp int64) (offset int64) {
+func (b *site) offset(topic string, timestamp int64) int64 {
 	b.t.Helper()
-	admin := b.admin()
-	defer admin.Close()
-	testutil.Eventually(b.t, func() error {
-		listed, err := admin.ListOffsetsAfterMilli(b.t.Context(), timestamp, topic)
-		if err != nil {
-			return err
-		}
-		offset = listed[topic][0].Offset
-		return listed.Error()
-	})
+	offset, _ := b.listOffset(topic, timestamp)
 	if offsetgap.MayFollow(offset) {
 		offset -= b.gaps(topic).Count(0, offset)
 	}

@@ -28,6 +28,7 @@ func TestMirroredGroupsOutliveControllerAndCopy(t *testing.T) {
 	s.Kill()
 	snapshot := t.TempDir()
 	must(t, os.CopyFS(snapshot, os.DirFS(s.LogDir)))
+	must(t, os.Remove(snapshot+"/kaas-origin")) // as a disk that is rolled back, which leaves no gap
 	s.Start()
 	writeTwoOffsets()
 	c.Start(0, 1, 2)
