@@ -65,7 +65,17 @@ func TestOutOfDescriptors(t *testing.T) {
 	for _, c := range crowd {
 		c.Close()
 	}
-	expectEcho(t, dial(t, addr))
+	// gnet duplicates a new socket. So a connection is dropped if it takes the last free descriptor
+	// before the server has closed the crowd's.
+	testutil.Await(t, "a new connection is served", func() bool {
+		c := dial(t, addr)
+		defer c.Close()
+		_, err := c.Write(frameOf([]byte("again")))
+		if err == nil {
+			_, err = c.Read(make([]byte, 1))
+		}
+		return err == nil
+	})
 }
 
 func serveWithFewDescriptors(t *testing.T) {

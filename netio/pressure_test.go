@@ -69,7 +69,7 @@ func TestIdleTLSConnectionsGiveMemoryBack(t *testing.T) {
 		server.nowMs.Add(1)
 		server.loops[0].tick.Store(true)
 		server.loops[0].wake()
-		return m.Connections.UsedBytes() == (count+1)*tlsConnectionBytes
+		return m.Connections.UsedBytes() == (count+1)*(tlsConnectionBytes+int64(len(config.ServerName)))
 	})
 	testutil.Await(t, "the heap to be within the estimate", func() bool {
 		each := (heap() - before) / count
