@@ -9,6 +9,7 @@ import (
 
 	_ "kaas/cmd/kaas/firstgc"
 	"kaas/internal/flags"
+	"kaas/internal/limits"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -31,7 +32,7 @@ func run(args []string) int {
 		return exitDifferences
 	}
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "kaas: %v\n", err)
+		fmt.Fprintln(os.Stderr, "kaas:", withLongArgument(err, args))
 		if own, ok := errors.AsType[exitError](err); ok {
 			return own.exitStatus()
 		}
@@ -41,6 +42,18 @@ func run(args []string) int {
 		return 1
 	}
 	return 0
+}
+
+// withLongArgument names an argument that no request can carry. The client library's error does not,
+// and quotes all of it.
+func withLongArgument(err error, args []string) string {
+	for i, arg := range args {
+		if len(arg) > limits.StringBytes {
+			return fmt.Sprintf("argument %d has %d bytes, and a name or setting may have %d: %.200v",
+				i+1, len(arg), limits.StringBytes, err)
+		}
+	}
+	return err.Error()
 }
 
 // exitError has its own exit status.
