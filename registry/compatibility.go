@@ -1,11 +1,11 @@
 package registry
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"iter"
 	"slices"
+	"sync"
 
 	"kaas/auth"
 	"kaas/internal/limits"
@@ -111,12 +111,16 @@ func (c *candidate) compare(versions iter.Seq[*state.Version]) (check.Result, er
 		if group := c.config.Group; group != "" && schema.Metadata.Property(group) != c.Content.Metadata.Property(group) {
 			continue
 		}
-		previous = cmp.Or(previous, version)
-		earlier = append(earlier, check.Earlier{
-			Version: version.Number, Type: schema.Type,
-			Parse: func() (format.Schema, error) { return parse(schema) },
-		})
+		parseThis := func() (format.Schema, error) { return parse(schema) }
+		isLatest := previous == nil
+		if isLatest {
+			previous, parseThis = version, sync.OnceValues(parseThis)
+		}
+		earlier = append(earlier, check.Earlier{Version: version.Number, Type: schema.Type, Parse: parseThis})
 		if !level.NeedsAll(options, c.Content.Type) {
+			break
+		}
+		if isLatest && !level.Transitive() && c.hasValuesOf(parseThis) {
 			break
 		}
 	}
@@ -127,4 +131,22 @@ func (c *candidate) compare(versions iter.Seq[*state.Version]) (check.Result, er
 	}
 	result.Problems = append(result.Problems, c.reservedProblems(previous)...)
 	return result, nil
+}
+
+// hasValuesOf reports whether the schema gives all values the meaning that the latest version does.
+// Older versions could then show only findings that the latest has too, and those do not count. This
+// keeps a registration quick in a subject with thousands of versions that differ in their docs.
+func (c *candidate) hasValuesOf(parseLatest func() (format.Schema, error)) bool {
+	ownValues := c.parsed.Variants().Values
+	latest, err := parseLatest() // the comparison reports an error
+	if ownValues == nil || err != nil {
+		return false
+	}
+	latestValues := latest.Variants().Values
+	if latestValues == nil {
+		return false
+	}
+	ours, err := ownValues()
+	theirs, theirErr := latestValues()
+	return err == nil && theirErr == nil && ours == theirs
 }

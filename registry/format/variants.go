@@ -23,6 +23,10 @@ type Variants struct {
 	// that is Schema.Normalized.
 	Sorted func() string
 
+	// Values returns a key that is equal for schemas whose comparisons with any other find the same
+	// altered values. It is nil in a format that has no such key.
+	Values func() (string, error)
+
 	// Unreadable names the part of Text on which Java's parser fails, and is empty if it does not.
 	Unreadable string
 	// MayStayUnreadable is set if the sender has no other way to write the schema.

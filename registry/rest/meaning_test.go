@@ -63,6 +63,23 @@ func TestValuesAreNotAlteredInSteps(t *testing.T) {
 		POST /subjects/s/versions {NOTE} => {"version":5}`))
 }
 
+// Each third version differs from the second only in a property of its type.
+func TestPropertyThatAltersValuesIsComparedWithAllVersions(t *testing.T) {
+	t.Parallel()
+	avro := func(property string) string {
+		return fmt.Sprintf(`"schema":%q`, `{"type":"long"`+property+`}`)
+	}
+	for _, third := range []string{
+		`,"logicalType":"timestamp-micros"`, `,"connect.name":"io.debezium.time.MicroTimestamp"`,
+	} {
+		first := avro(`,"logicalType":"timestamp-millis"`)
+		newRegistry(t).run(strings.NewReplacer("FIRST", first, "PLAIN", avro(""), "THIRD", avro(third)).Replace(`
+			POST /subjects/s/versions {FIRST} => {"version":1}
+			POST /subjects/s/versions {PLAIN} => {"version":2}
+			POST /subjects/s/versions {THIRD} => !409 version 1`))
+	}
+}
+
 func TestNormalizeFindsWhatConfluentFinds(t *testing.T) {
 	t.Parallel()
 	avro := func(doc, value string) string {

@@ -101,7 +101,11 @@ func (s *schema) Identity() string                    { return s.text }
 func (s *schema) Bytes() int64                        { return s.heapBytes }
 
 // Variants has no other print, because the text is what Java prints.
-func (s *schema) Variants() format.Variants { return format.Variants{Sorted: s.sorted} }
+func (s *schema) Variants() format.Variants {
+	return format.Variants{Sorted: s.sorted, Values: s.values}
+}
+
+func (s *schema) values() (string, error) { return s.print(style{forValues: true, resolved: true}) }
 
 // LookupKey has the referenced types inside, because generated classes send that form.
 func (s *schema) LookupKey() string {

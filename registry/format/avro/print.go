@@ -23,6 +23,8 @@ type style struct {
 	// forLookup drops the property that Java's code generator adds to strings and maps. It also drops
 	// what Confluent's normalization loses: the other defaults of a union that begins with null.
 	forLookup bool
+	// forValues drops docs, the values of fields' defaults, and properties that give values no meaning.
+	forValues bool
 	// resolved prints the definitions of referenced types, which otherwise stay names.
 	resolved bool
 }
@@ -87,7 +89,7 @@ func (p *printer) textMember(name, text string) {
 
 // member prints nothing for nil.
 func (p *printer) member(name string, v *jsontree.Value) {
-	if v != nil {
+	if v != nil && (!p.forValues || name != "doc") {
 		p.key(name)
 		how := avroschema.JavaStyle
 		how.Sorted = p.sorted
@@ -116,6 +118,9 @@ func (p *printer) aliases(aliases []string) {
 }
 
 func (p *printer) isDropped(property *jsontree.Value) bool {
+	if p.forValues {
+		return !avroschema.DefinesLogicalType(property.Name)
+	}
 	return p.forLookup && property.Name == "avro.java.string"
 }
 
@@ -275,6 +280,8 @@ func (p *printer) fields(record *avroschema.Type) {
 
 func (p *printer) defaultOf(field avroschema.Field) *jsontree.Value {
 	switch {
+	case field.Default != nil && p.forValues:
+		return &jsontree.Value{Kind: jsontree.Null}
 	case field.Default == nil || !p.normal:
 		return field.Default
 	case p.forLookup && firstBranch(field.Type).Kind == avroschema.Null && field.Default.Kind != jsontree.Null:

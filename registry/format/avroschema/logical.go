@@ -52,6 +52,15 @@ func (t *Type) LogicalNames() (logicalType, connectName string) {
 	return text(t.Properties, "logicalType"), text(t.Properties, "connect.name")
 }
 
+// DefinesLogicalType reports whether the methods in this file read a property.
+func DefinesLogicalType(property string) bool {
+	switch property {
+	case "logicalType", "precision", "scale", "connect.name", "connect.parameters":
+		return true
+	}
+	return false
+}
+
 // Time returns nil unless the type is a date or a time.
 func (t *Type) Time() *Time {
 	name, connectName := t.LogicalNames()
