@@ -79,6 +79,7 @@ func (l *ledger) verify(m *machine) {
 	var unread int64
 	ends.Each(func(end kadm.ListedOffset) { unread += end.Offset })
 	missing := maps.Clone(l.acknowledged)
+	var nextOfControl int64 // after a reboot, that topic goes on behind a gap
 	for unread > 0 {
 		poll, cancel := context.WithTimeout(t.Context(), time.Minute)
 		fetches := client.PollFetches(poll)
@@ -98,6 +99,10 @@ func (l *ledger) verify(m *machine) {
 			}
 			delete(missing, at)
 			unread--
+			if at.topic == controlTopic {
+				unread -= at.offset - nextOfControl
+				nextOfControl = at.offset + 1
+			}
 		}
 	}
 	for at := range missing {
