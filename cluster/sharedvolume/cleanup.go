@@ -73,6 +73,9 @@ func (p *Pool) cleanUp(ctx context.Context, state *assignment.State, id assignme
 			if err := c.clean(ctx, v); err != nil {
 				return err
 			}
+			if err := removeKeptStoreFiles(v); err != nil {
+				p.logger.Warn("cannot tidy up", "dir", v.join(keptName), "error", err)
+			}
 		}
 	}
 	if len(c.needed) > 0 {
@@ -263,6 +266,25 @@ func (p *Pool) keep(v Volume, id assignment.IncarnationID, path string) error {
 	}
 	p.logger.Warn("data that belongs to no known partition was moved; remove it if it is not needed", "from", path, "to", to)
 	return v.files.FS.SyncDir(dir)
+}
+
+// removeKeptStoreFiles finishes the clean-up of an older release. During a rolling upgrade, that
+// keeps the files of a newer incarnation whose names it does not know.
+func removeKeptStoreFiles(v Volume) error {
+	dirs, err := v.files.List(v.join(keptName))
+	for _, d := range dirs {
+		if !d.Dir {
+			continue
+		}
+		dir := v.join(keptName, d.Name)
+		entries, listErr := v.files.List(dir)
+		err = errors.Join(err, listErr)
+		if len(entries) == 1 && !entries[0].Dir && isStoreFile(entries[0]) {
+			file := filepath.Join(dir, entries[0].Name)
+			err = errors.Join(err, v.files.Remove(file), v.files.Remove(dir))
+		}
+	}
+	return err
 }
 
 // isStoreFile reports whether a name is one of those that a log directory has besides its partitions.

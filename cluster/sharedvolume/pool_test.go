@@ -387,6 +387,7 @@ func TestCleanUp(t *testing.T) {
 	partition(home, "unknown-0", meta.UUID{})
 	write(t, "journal", home, "kaas-commit-0.journal")
 	write(t, "notes", home, "notes.txt")
+	write(t, "{}", a, "home/kept/by-an-older-release", layout.OriginName)
 	testutil.Must(t, os.Link(filepath.Join(home, "orders-1/0.log"), filepath.Join(a, "linked.log")))
 	change(t, p, func(c *assignment.Change) {
 		c.EditIncarnation(dead.ID).Phase = assignment.Dead
@@ -434,6 +435,9 @@ func TestCleanUp(t *testing.T) {
 		} else if content, err := os.ReadFile(names[0]); len(content) == 0 {
 			t.Errorf("%s is empty (%v)", names[0], err)
 		}
+	}
+	if names := list(t, b, "home/kept"); len(names) != 2 {
+		t.Errorf("kept %v, want the records and the notes only", names)
 	}
 	testutil.Must(t, live.Fence.Check())
 }
