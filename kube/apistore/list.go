@@ -12,8 +12,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// kubernetesListPage is the number of objects in one response to a list.
-const kubernetesListPage = 500
+// kubernetesListPage is the number of objects in one response to a list. The API server collects a
+// whole page before it sends a byte. With a megabyte for each object, the usual 500 can take it
+// longer than kubernetesRequestTimeout, at every attempt.
+const kubernetesListPage = 50
 
 // list ignores the reflector's resourceVersion and reads the latest state. An API server that lags
 // could answer with an older one, in which topics would look deleted.
