@@ -194,6 +194,7 @@ func TestOtherWritersAreRefused(t *testing.T) {
 	b := k.broker().start()
 	b.create("orders")
 	b.write("orders", 2)
+	b.awaitCut() // a stop does not wait long for one, and a copy without a cut counts as a drill
 	b.StopCleanly()
 	snapshot := b.clone()
 	b.start().write("orders", 1)
