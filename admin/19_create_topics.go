@@ -1,20 +1,20 @@
 package admin
 
 import (
-	"context"
+	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/limits"
+	"kaas/kube/rules"
 	"kaas/meta"
-	"kaas/meta/config"
 )
 
 // CreateTopics, key 19, v0 to v7.
@@ -56,96 +56,74 @@ type newTopic struct {
 	partitions  int32
 	replication int16
 	overrides   map[string]string
-	failure     *failure
-	pending     *pendingTopic
-	// returning is set for a topic that comes back from the trash, so its name may have data.
-	returning bool
-}
+	// Kafka finds nullConfig after the faults of the name, and badCounts after those of the configs.
+	nullConfig, badCounts *failure
 
-// resourceOf is what the topic becomes.
-func (a *Admin) resourceOf(t *newTopic) *meta.KafkaTopic {
-	return a.newTopicResource(t.request.Topic, t.partitions, t.overrides)
+	failure *failure
+	edit    *change.Edit
 }
 
 func (a *Admin) createTopics(r *codec.Request, request *kmsg.CreateTopicsRequest) {
 	ctx, cancel := a.deadline(r, request.TimeoutMillis)
 	defer cancel()
-	r.Respond(a.createRequested(ctx, r, request))
-}
-
-// createRequested has ended its claims when it returns, so the client's next request finds them free.
-func (a *Admin) createRequested(
-	ctx context.Context, r *codec.Request, request *kmsg.CreateTopicsRequest,
-) *kmsg.CreateTopicsResponse {
-	topics := a.checkNewTopics(r, request)
-	if a.DropTopic == nil {
-		defer a.claimTopics(topics)()
+	topics := a.readNewTopics(r, request)
+	var edits []*change.Edit
+	for _, topic := range topics {
+		if topic.failure == nil {
+			topic.edit = a.creationOf(r, topic)
+			edits = append(edits, topic.edit)
+		}
 	}
 	mutations := newMutationQuota(r, createTopicsStrictVersion)
-	if a.DropTopic != nil {
-		a.createInDevMode(ctx, r, topics)
-	} else if !request.ValidateOnly {
-		for _, topic := range topics {
-			if topic.failure == nil {
-				topic.failure = mutations.charge(int(topic.partitions))
-			}
+	a.writer.Write(r, change.Options{
+		Source: rules.Request, DryRun: request.ValidateOnly, TimeoutMs: request.TimeoutMillis, Wait: ctx, Charge: mutations.charge,
+	}, edits...)
+	for _, topic := range topics {
+		switch {
+		case topic.edit == nil:
+		case errors.Is(topic.edit.Err, meta.ErrAlreadyExists):
+			topic.failure = kafkaRefusal(&rules.Refusal{Rule: rules.TopicExists, Name: topic.request.Topic})
+		default:
+			topic.failure = a.asFailure(topic.edit.Err)
 		}
-		pending := a.writeTopics(r, request.TimeoutMillis, topics)
-		a.awaitTopics(ctx, r, pending)
-		a.placement().placeManually(ctx, r, request.TimeoutMillis, manualTopics(topics))
 	}
+	a.placement().placeManually(ctx, r, request.TimeoutMillis, manualTopics(topics))
 	response := request.ResponseKind().(*kmsg.CreateTopicsResponse)
 	response.Topics = make([]kmsg.CreateTopicsResponseTopic, 0, len(topics))
 	for _, topic := range topics {
 		response.Topics = append(response.Topics, a.createdTopic(r, topic))
 	}
 	response.ThrottleMillis = mutations.throttleMs()
-	return response
+	r.Respond(response)
 }
 
-// writeTopics makes the resources of all topics without a failure, in one batch. The
-// write is not bounded by the wait's deadline: a request with timeout 0 creates its
-// topics, too.
-func (a *Admin) writeTopics(r *codec.Request, timeoutMs int32, topics []*newTopic) []*pendingTopic {
-	var objects []meta.Object
-	var written []*newTopic
-	for _, topic := range topics {
-		if topic.failure == nil {
-			resource := a.resourceOf(topic)
+func (a *Admin) creationOf(r *codec.Request, topic *newTopic) *change.Edit {
+	return &change.Edit{
+		Kind: meta.KindTopic, Name: topic.request.Topic, Lookup: change.New, Replicas: int32(topic.replication),
+		Apply: func(meta.Object) (meta.Object, error) {
+			resource := a.writer.NewTopic(topic.request.Topic, topic.partitions, topic.overrides)
 			a.askForTopicID(r.Session.Principal, resource)
-			objects, written = append(objects, resource), append(written, topic)
-		}
+			return resource, nil
+		},
+		Check: func(_ rules.Change, refusal *rules.Refusal) error {
+			switch {
+			case refusal == nil || refusal.Rule > rules.InvalidConfig:
+				return cmp.Or(topic.nullConfig, topic.badCounts).orNil()
+			case refusal.Rule == rules.InvalidConfig:
+				return topic.nullConfig.orNil()
+			}
+			return nil
+		},
 	}
-	var pending []*pendingTopic
-	var results []meta.WriteResult
-	ctx, cancel := a.storeContext(r, timeoutMs)
-	defer cancel()
-	a.callStore(func() { results = a.Resources.CreateAll(ctx, objects) })
-	for i, result := range results {
-		topic := written[i]
-		created, ok := result.Object.(*meta.KafkaTopic)
-		switch {
-		case errors.Is(result.Err, meta.ErrAlreadyExists):
-			topic.failure = fail(kerr.TopicAlreadyExists, "Topic '%s' already exists.", topic.request.Topic)
-		case result.Err != nil:
-			topic.failure = a.asFailure(result.Err)
-		case !ok:
-			panic(fmt.Sprintf("BUG: the store made a %T of a KafkaTopic", result.Object))
-		default:
-			topic.pending = &pendingTopic{name: topic.request.Topic, resource: created}
-			pending = append(pending, topic.pending)
-		}
-	}
-	return pending
 }
 
 // manualTopics returns the manual assignments of the topics that were created.
 func manualTopics(topics []*newTopic) (placements []manualPlacement) {
 	for _, topic := range topics {
-		if topic.pending == nil || topic.pending.failure != nil || len(topic.request.ReplicaAssignment) == 0 {
+		if topic.failure != nil || !topic.edit.Written || len(topic.request.ReplicaAssignment) == 0 {
 			continue
 		}
-		m := manualPlacement{topic: topic.request.Topic, leaders: map[int32]int32{}, failure: &topic.pending.failure}
+		m := manualPlacement{topic: topic.request.Topic, leaders: map[int32]int32{}, failure: &topic.failure}
 		for _, assignment := range topic.request.ReplicaAssignment {
 			m.leaders[assignment.Partition] = assignment.Replicas[0]
 		}
@@ -154,8 +132,8 @@ func manualTopics(topics []*newTopic) (placements []manualPlacement) {
 	return placements
 }
 
-// checkNewTopics returns one entry per name. Nothing is written.
-func (a *Admin) checkNewTopics(r *codec.Request, request *kmsg.CreateTopicsRequest) []*newTopic {
+// readNewTopics returns one entry per name, with the faults that only this request can have.
+func (a *Admin) readNewTopics(r *codec.Request, request *kmsg.CreateTopicsRequest) []*newTopic {
 	seen := make(map[string]*newTopic, len(request.Topics))
 	topics := make([]*newTopic, 0, len(request.Topics))
 	for i := range request.Topics {
@@ -169,81 +147,37 @@ func (a *Admin) checkNewTopics(r *codec.Request, request *kmsg.CreateTopicsReque
 	}
 	all := a.visible(r, auth.OperationCreate, auth.ResourceCluster, auth.ClusterName)
 	image := a.Images.Load()
-	names := &takenNames{image: image, folded: map[string]string{}}
 	var sum int64
 	for _, topic := range topics {
-		name := topic.request.Topic
-		switch {
-		case topic.failure != nil:
-		case !all && !a.allowed(r, auth.OperationCreate, auth.ResourceTopic, name):
+		if topic.failure == nil && !all && !a.allowed(r, auth.OperationCreate, auth.ResourceTopic, topic.request.Topic) {
 			topic.failure = fail(kerr.TopicAuthorizationFailed, "Authorization failed.")
-		default:
-			topic.failure = a.checkNewTopic(image, topic, names, isAutomatic(r))
 		}
-		if topic.failure == nil {
-			sum += int64(topic.partitions)
-			names.take(name)
+		if topic.failure != nil {
+			continue
+		}
+		topic.readConfigs()
+		if topic.badCounts = a.decideCounts(image, topic); topic.badCounts == nil && image.Topic(topic.request.Topic) == nil {
+			sum += int64(max(topic.partitions, 0))
 		}
 	}
-	a.boundPartitions(image, topics, sum)
 	for _, topic := range topics {
-		if topic.failure == nil {
-			topic.failure = a.vetCreation(r, request.ValidateOnly, a.resourceOf(topic), int32(topic.replication))
+		if sum > limits.PartitionsPerRequest && topic.badCounts == nil && topic.partitions > 0 {
+			topic.badCounts = fail(kerr.PolicyViolation,
+				"Excessively large number of partitions per request: %d, at most %d.", sum, limits.PartitionsPerRequest)
 		}
 	}
 	return topics
 }
 
-// boundPartitions refuses what one request or this broker can't hold.
-func (a *Admin) boundPartitions(image *meta.Image, topics []*newTopic, sum int64) {
-	have := int64(image.PartitionCount())
-	for _, topic := range topics {
-		switch {
-		case topic.failure != nil:
-		case sum > limits.PartitionsPerRequest:
-			topic.failure = fail(kerr.PolicyViolation, "Excessively large number of partitions per request: %d, at most %d.", sum, limits.PartitionsPerRequest)
-		default:
-			topic.failure = checkBrokerPartitions(have + sum)
-		}
-	}
-}
-
-func checkBrokerPartitions(count int64) *failure {
-	if count > limits.MaxPartitionsPerBroker {
-		return fail(kerr.InvalidPartitions, "The broker would have %d partitions, at most %d.", count, limits.MaxPartitionsPerBroker)
-	}
-	return nil
-}
-
-// checkNewTopic decides counts and configs of one topic.
-func (a *Admin) checkNewTopic(image *meta.Image, topic *newTopic, names *takenNames, automatic bool) *failure {
-	name := topic.request.Topic
-	if name == clusterMetadataTopic {
-		return fail(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", name)
-	}
-	if err := meta.ValidateTopicName(name); err != nil {
-		return fail(kerr.InvalidTopicException, "%s", err)
-	}
-	if image.Topic(name) != nil && !topic.returning {
-		return fail(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
-	}
-	if err := a.CheckCreation(name, automatic); err != nil && !topic.returning {
-		return fail(kerr.TopicAlreadyExists, "%s", err)
-	}
-	if other := names.collision(name); other != "" {
-		return fail(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, other)
-	}
-	topic.overrides = make(map[string]string, len(topic.request.Configs))
-	for _, entry := range topic.request.Configs {
+func (t *newTopic) readConfigs() {
+	t.overrides = make(map[string]string, len(t.request.Configs))
+	for _, entry := range t.request.Configs {
 		if entry.Value == nil {
-			return fail(kerr.InvalidConfig, "Null value not supported for topic configs: %s", entry.Name)
+			t.nullConfig = fail(kerr.InvalidConfig, "Null value not supported for topic configs: %s", entry.Name)
+			return
 		}
-		topic.overrides[meta.DottedConfigKey(entry.Name)] = *entry.Value
+		t.overrides[meta.DottedConfigKey(entry.Name)] = *entry.Value
 	}
-	if err := config.CheckTopic(a.Config, name, nil, topic.overrides); err != nil {
-		return fail(kerr.InvalidConfig, "%s", err)
-	}
-	return a.decideCounts(image, topic)
 }
 
 func (a *Admin) decideCounts(image *meta.Image, topic *newTopic) *failure {
@@ -266,9 +200,6 @@ func (a *Admin) decideCounts(image *meta.Image, topic *newTopic) *failure {
 	}
 	if topic.replication <= 0 {
 		return fail(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
-	}
-	if topic.partitions <= 0 {
-		return fail(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
 	}
 	return nil
 }
@@ -320,9 +251,6 @@ func checkReplicas(image *meta.Image, replicas []int32, replication int) *failur
 	return nil
 }
 
-// clusterMetadataTopic is Kafka's KRaft log, which no request may name.
-const clusterMetadataTopic = "__cluster_metadata"
-
 func newTopicResult(name string) kmsg.CreateTopicsResponseTopic {
 	result := kmsg.NewCreateTopicsResponseTopic()
 	result.Topic = name
@@ -334,18 +262,13 @@ func newTopicResult(name string) kmsg.CreateTopicsResponseTopic {
 // createdTopic is the reply for one topic.
 func (a *Admin) createdTopic(r *codec.Request, topic *newTopic) kmsg.CreateTopicsResponseTopic {
 	result := newTopicResult(topic.request.Topic)
-	problem := topic.failure
-	if problem == nil && topic.pending != nil {
-		problem = topic.pending.failure
-	}
-	if problem != nil {
+	if problem := topic.failure; problem != nil {
 		result.ErrorCode, result.ErrorMessage = problem.code.Code, &problem.message
 		return result
 	}
-	if topic.pending != nil {
-		if served := topic.pending.servedIn(a.Images.Load()); served != nil {
-			result.TopicID = served.ID
-		}
+	served := a.Images.Load().Topic(topic.request.Topic)
+	if topic.edit.Written && served != nil && len(served.Partitions) >= int(topic.partitions) {
+		result.TopicID = served.ID
 	}
 	if r.Version < 5 {
 		return result

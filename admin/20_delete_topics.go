@@ -1,14 +1,18 @@
 package admin
 
 import (
-	"context"
-	"errors"
+	"cmp"
+	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
+	"kaas/admin/policy"
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -79,40 +83,19 @@ func (a *Admin) deleteTopics(r *codec.Request) {
 	defer cancel()
 	response := request.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	deletions := a.checkDeletions(r, namedTopics(request))
-	writing, stop := a.storeContext(r, request.TimeoutMillis)
-	defer stop()
-	gone := make(map[meta.UUID]string, len(deletions))
-	mutations := newMutationQuota(r, deleteTopicsStrictVersion)
-	a.callStore(func() {
-		find := a.topicFinder(writing, len(deletions))
-		for _, deletion := range deletions {
-			if deletion.failure == nil {
-				deletion.failure = a.vetDeletion(r, validateOnly, deletion.name, find)
-			}
-			if topic := a.Images.Load().Topic(deletion.name); topic != nil && deletion.failure == nil && !validateOnly {
-				deletion.failure = mutations.charge(len(topic.Partitions))
-			}
-		}
-		if !validateOnly {
-			a.deleteAll(writing, r, deletions, find, gone)
-		}
-	})
-	allGone := func(image *meta.Image) bool {
-		for id, name := range gone {
-			if topic := image.Topic(name); topic != nil && topic.ID == id {
-				return false
-			}
-		}
-		return true
-	}
-	a.await(ctx, allGone)
-	if len(gone) > 0 {
-		retired := func(ctx context.Context) error { return a.placement().awaitRetired(ctx, gone) }
-		a.holdConnection(r, storedChange{await: a.shownBy(allGone)},
-			storedChange{await: retired, followUp: clientOf(r).AwaitRemovals})
-	}
+	var edits []*change.Edit
 	for _, deletion := range deletions {
-		if problem := deletion.failure; problem != nil {
+		if deletion.failure == nil {
+			deletion.edit = a.deletionOf(deletion.name, validateOnly)
+			edits = append(edits, deletion.edit)
+		}
+	}
+	mutations := newMutationQuota(r, deleteTopicsStrictVersion)
+	a.writer.Write(r, change.Options{
+		Source: rules.Request, DryRun: validateOnly, TimeoutMs: request.TimeoutMillis, Wait: ctx, Charge: mutations.charge,
+	}, edits...)
+	for _, deletion := range deletions {
+		if problem := a.deletionFailure(deletion); problem != nil {
 			deletion.result.ErrorCode, deletion.result.ErrorMessage = problem.code.Code, &problem.message
 		}
 		response.Topics = append(response.Topics, deletion.result)
@@ -126,6 +109,7 @@ type deletion struct {
 	result  kmsg.DeleteTopicsResponseTopic
 	name    string
 	failure *failure
+	edit    *change.Edit
 }
 
 // checkDeletions returns one entry per topic: what is asked for twice, by name or
@@ -149,12 +133,6 @@ func (a *Admin) checkDeletions(r *codec.Request, results []kmsg.DeleteTopicsResp
 		answered[key] = true
 		next := &deletion{result: results[i]}
 		next.name, next.failure = a.checkDeletion(r, image, &next.result, asked[key] > 1)
-		if next.failure == nil && a.RemoteStore && meta.IsInternalTopicName(next.name) {
-			next.failure = fail(kerr.InvalidRequest, "The internal topic %s can't be deleted in cluster mode: all groups or transactions depend on it.", next.name)
-		}
-		if next.failure == nil && a.keepsSchemas(next.name) {
-			next.failure = refuseForSchemas("be deleted")
-		}
 		if first := byName[next.name]; next.failure == nil && first != nil {
 			first.failure = fail(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 			continue
@@ -227,44 +205,30 @@ func (a *Admin) checkDeletionByID(r *codec.Request, image *meta.Image, result *k
 	return topic.Name, nil
 }
 
-// deleteAll deletes the resources of the topics without a failure, in one batch,
-// and notes the ids that shall leave the image.
-func (a *Admin) deleteAll(ctx context.Context, r *codec.Request, deletions []*deletion, find func(string) (*meta.KafkaTopic, error), gone map[meta.UUID]string) {
-	var batch []meta.Deletion
-	var found []*deletion
-	var ids []meta.UUID
-	done := func(d *deletion, id meta.UUID, err error) {
-		if errors.Is(err, meta.ErrConflict) { // deleted and made again in between
-			err = meta.ErrNotFound
-		}
-		if d.failure = a.asFailure(err); d.failure == nil {
-			gone[id] = d.name
-			a.Logger.Info("a request deleted a topic", "topic", d.name, "topicId", id.String(), r.Caller())
-		} else if !a.RemoteStore && d.failure.code != kerr.UnknownTopicOrPartition && d.failure.code != kerr.PolicyViolation {
-			d.failure.code = kerr.InvalidRequest // the store's trouble, with its message
-		}
+// deletionOf deletes the resource that it finds first, and never one that was made since.
+func (a *Admin) deletionOf(name string, validateOnly bool) *change.Edit {
+	var first meta.Object
+	edit := &change.Edit{Kind: meta.KindTopic, Name: name, Lookup: change.Cached}
+	if validateOnly && a.Policies[policy.DeleteTopic] == nil {
+		edit.Lookup = change.AsServed
 	}
-	for _, d := range deletions {
-		if d.failure != nil {
-			continue
+	edit.Apply = func(before meta.Object) (meta.Object, error) {
+		if first = cmp.Or(first, before); before == nil || before.Meta().UID != first.Meta().UID {
+			return nil, fmt.Errorf("topic %s: %w", name, meta.ErrNotFound)
 		}
-		if a.DropTopic != nil {
-			var id meta.UUID
-			if topic := a.Images.Load().Topic(d.name); topic != nil {
-				id = topic.ID
-			}
-			done(d, id, a.DropTopic(ctx, d.name))
-			continue
-		}
-		topic, err := find(d.name)
-		if err != nil {
-			done(d, meta.ZeroUUID, err)
-			continue
-		}
-		batch = append(batch, meta.Deletion{Kind: meta.KindTopic, Name: topic.Metadata.Name, UID: topic.Metadata.UID})
-		found, ids = append(found, d), append(ids, topic.Status.TopicID)
+		return nil, nil
 	}
-	for i, err := range a.Resources.DeleteAll(ctx, batch) {
-		done(found[i], ids[i], err)
+	return edit
+}
+
+func (a *Admin) deletionFailure(d *deletion) *failure {
+	if d.edit == nil {
+		return d.failure
 	}
+	problem := a.asFailure(d.edit.Err)
+	kept := []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.PolicyViolation, kerr.ThrottlingQuotaExceeded}
+	if problem != nil && !a.Backend.InKubernetes() && !slices.Contains(kept, problem.code) {
+		problem.code = kerr.InvalidRequest // the store's trouble, with its message
+	}
+	return problem
 }

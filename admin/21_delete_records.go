@@ -119,7 +119,7 @@ func (a *Admin) deleteBefore(r *codec.Request, name string, request *kmsg.Delete
 	if err != nil {
 		return -1, a.asFailure(err)
 	}
-	if !inForce.CleanupDelete || a.keepsSchemas(name) {
+	if !inForce.CleanupDelete || a.Config.IsSchemasTopic(name) {
 		return -1, &failure{code: kerr.PolicyViolation}
 	}
 	before := request.Offset

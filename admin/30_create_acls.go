@@ -2,11 +2,11 @@ package admin
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/limits"
@@ -75,48 +75,48 @@ func (a *Admin) createACLs(r *codec.Request, request *kmsg.CreateACLsRequest) {
 		respondCreateACLs(r, request, 0, func(int) *failure { return excess })
 		return
 	}
-	if a.DropTopic == nil {
-		var changed []*meta.KafkaUser
-		for _, user := range users {
-			if stored := a.addACLs(r, user, byUser[user], bindings, problems); stored != nil {
-				changed = append(changed, stored)
-			}
-		}
-		a.awaitUsers(r, changed)
+	if a.Backend.Writable() == nil {
+		a.addACLs(r, users, byUser, bindings, problems)
 	}
 	respondCreateACLs(r, request, 0, func(i int) *failure { return problems[i] })
 }
 
-// addACLs stores the bindings at these indexes and sets their problems. If there is no memory for
-// all of them, those that deny are tried alone.
-func (a *Admin) addACLs(
-	r *codec.Request, user string, indexes []int, bindings []auth.Binding, problems []*failure,
-) *meta.KafkaUser {
-	var of []auth.Binding
-	for _, i := range indexes {
-		of = append(of, bindings[i])
+// addACLs stores the bindings at the indexes of each user, and sets their problems. If there is no
+// memory for all of a user's, those that deny are tried alone.
+func (a *Admin) addACLs(r *codec.Request, users []string, byUser map[string][]int, bindings []auth.Binding, problems []*failure) {
+	edits, denials := make([]*change.Edit, len(users)), map[string][]int{}
+	for n, user := range users {
+		var of []auth.Binding
+		for _, i := range byUser[user] {
+			of = append(of, bindings[i])
+			if bindings[i].Permission == auth.PermissionDeny {
+				denials[user] = append(denials[user], i)
+			}
+		}
+		edits[n] = a.userEdit(user, func(resource *meta.KafkaUser) (bool, error) {
+			return addBindings(resource, a.Users.User(user), of)
+		})
+		edits[n].Priority = func(meta.Object) capacity.Priority {
+			if len(denials[user]) == len(of) {
+				return capacity.Urgent
+			}
+			return capacity.Ordinary
+		}
 	}
-	denials := slices.DeleteFunc(slices.Clone(indexes), func(i int) bool {
-		return bindings[i].Permission != auth.PermissionDeny
-	})
-	priority := ordinary
-	if len(denials) == len(indexes) {
-		priority = urgent
+	a.write(r, edits...)
+	var again []string
+	for n, user := range users {
+		problem := a.userFailure(user, edits[n].Err, kerr.InvalidRequest)
+		for _, i := range byUser[user] {
+			problems[i] = problem
+		}
+		if count := len(denials[user]); errors.Is(edits[n].Err, capacity.ErrFull) && count > 0 && count < len(byUser[user]) {
+			again = append(again, user)
+		}
 	}
-	stored, err := a.growUser(r, user, priority, func(resource *meta.KafkaUser) (bool, error) {
-		return addBindings(resource, a.Users.User(user), of)
-	})
-	problem := a.userFailure(user, err, kerr.InvalidRequest)
-	for _, i := range indexes {
-		problems[i] = problem
+	if len(again) > 0 {
+		a.addACLs(r, again, denials, bindings, problems)
 	}
-	switch {
-	case err == nil:
-		return stored
-	case errors.Is(err, capacity.ErrFull) && len(denials) > 0 && len(denials) < len(indexes):
-		return a.addACLs(r, user, denials, bindings, problems)
-	}
-	return nil
 }
 
 // excessOfBindings refuses a request with more new bindings than Kafka takes in one.

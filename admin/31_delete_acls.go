@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/limits"
@@ -128,37 +129,36 @@ func (a *Admin) matchFilters(r *codec.Request, filters []*auth.Filter) (map[auth
 const matchingACLBytes = 160
 
 func (a *Admin) removeMatching(r *codec.Request, matches func(*auth.Binding) bool) []removal {
-	var out []removal
-	var changed []*meta.KafkaUser
+	var edits []*change.Edit
+	// removed has the ACLs in force that match, until an edit has found those of the resource.
+	removed := map[string][]auth.Binding{}
 	for _, account := range a.Users.Accounts() {
 		matched := account.Matching(matches)
 		if len(matched) == 0 {
 			continue
 		}
-		var removed []auth.Binding
-		stored, err := a.changeUser(r, account.Name, func(resource *meta.KafkaUser) (_ bool, err error) {
-			if removed, err = auth.RemoveBindings(resource, account.User, matches); err != nil {
+		removed[account.Name] = matched
+		edits = append(edits, a.userEdit(account.Name, func(resource *meta.KafkaUser) (bool, error) {
+			found, err := auth.RemoveBindings(resource, account.User, matches)
+			if err != nil {
 				return false, fail(kerr.InvalidRequest, "KafkaUser %s is not in effect: %s", resource.Metadata.Name, err)
 			}
-			return len(removed) > 0, nil
-		})
-		if err != nil {
-			problem := a.userFailure(account.Name, err, kerr.InvalidRequest)
-			for _, b := range matched {
-				out = append(out, removal{b, problem})
-			}
-			continue
-		}
-		changed = append(changed, stored)
+			removed[account.Name] = found
+			return len(found) > 0, nil
+		}))
+	}
+	a.write(r, edits...)
+	var out []removal
+	for _, edit := range edits {
+		problem := a.userFailure(edit.Name, edit.Err, kerr.InvalidRequest)
 		seen := map[auth.Binding]bool{} // the same ACL may be written twice
-		for _, b := range removed {
+		for _, b := range removed[edit.Name] {
 			if !seen[b] {
 				seen[b] = true
-				out = append(out, removal{Binding: b})
+				out = append(out, removal{b, problem})
 			}
 		}
 	}
-	a.awaitUsers(r, changed)
 	return out
 }
 

@@ -1,10 +1,13 @@
 package admin
 
 import (
+	"maps"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/codec"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -41,56 +44,50 @@ func (a *Admin) alterConfigs(r *codec.Request, request *kmsg.AlterConfigsRequest
 		name string
 	}
 	seen := make(map[identity]bool, len(request.Resources))
-	response := request.ResponseKind().(*kmsg.AlterConfigsResponse)
+	var alterations []*alteration
 	for i := range request.Resources {
 		resource := &request.Resources[i]
-		id := identity{resource.ResourceType, resource.ResourceName}
-		if seen[id] {
-			continue
+		if id := (identity{resource.ResourceType, resource.ResourceName}); !seen[id] {
+			seen[id] = true
+			alterations = append(alterations, replacement(resource))
 		}
-		seen[id] = true
+	}
+	a.alterAll(r, request.ValidateOnly, alterations)
+	response := request.ResponseKind().(*kmsg.AlterConfigsResponse)
+	for _, x := range alterations {
 		result := kmsg.NewAlterConfigsResponseResource()
-		result.ResourceType, result.ResourceName = resource.ResourceType, resource.ResourceName
-		if problem := a.alterWhole(r, resource, request.ValidateOnly); problem != nil {
-			result.ErrorCode, result.ErrorMessage = problem.code.Code, &problem.message
+		result.ResourceType, result.ResourceName = x.kind, x.name
+		if x.failure != nil {
+			result.ErrorCode, result.ErrorMessage = x.failure.code.Code, &x.failure.message
 		}
 		response.Resources = append(response.Resources, result)
 	}
 	r.Respond(response)
 }
 
-func (a *Admin) alterWhole(r *codec.Request, resource *kmsg.AlterConfigsRequestResource, validateOnly bool) *failure {
-	values := make(map[string]string, len(resource.Configs))
-	for i := range resource.Configs {
-		entry := &resource.Configs[i]
+// replacement sets the values that an entry has, and removes all others.
+func replacement(resource *kmsg.AlterConfigsRequestResource) *alteration {
+	x := &alteration{kind: resource.ResourceType, name: resource.ResourceName}
+	values := make(map[string]*string, len(resource.Configs))
+	for _, entry := range resource.Configs {
 		key := meta.DottedConfigKey(entry.Name)
-		if _, twice := values[key]; twice {
-			return fail(kerr.InvalidRequest, "Error due to duplicate config keys")
+		switch {
+		case values[key] != nil:
+			x.failure = fail(kerr.InvalidRequest, "Error due to duplicate config keys")
+			return x
+		case entry.Value == nil:
+			x.failure = fail(kerr.InvalidRequest, "Null value not supported for : %s", entry.Name)
+			return x
 		}
-		if entry.Value == nil {
-			return fail(kerr.InvalidRequest, "Null value not supported for : %s", entry.Name)
-		}
-		values[key] = *entry.Value
+		values[key] = entry.Value
 	}
-	switch resource.ResourceType {
-	case kmsg.ConfigResourceTypeTopic:
-		return a.alterTopicConfig(r, resource.ResourceName, validateOnly, func(topic *meta.KafkaTopic) (configChange, error) {
-			change := make(configChange, len(values)+len(topic.Spec.Config))
-			for key := range topic.Spec.Config {
-				change[meta.DottedConfigKey(key)] = nil
-			}
-			for key, value := range values {
-				change[key] = &value
-			}
-			return change, nil
-		})
-	case kmsg.ConfigResourceTypeBroker:
-		return a.alterBroker(r, resource.ResourceName, validateOnly, func(map[string]string) (map[string]string, error) { return values, nil })
-	case kmsg.ConfigResourceTypeBrokerLogger:
-		return fail(kerr.InvalidRequest, "Log levels are changed by IncrementalAlterConfigs.")
+	if x.kind == kmsg.ConfigResourceTypeBrokerLogger {
+		x.failure = fail(kerr.InvalidRequest, "Log levels are changed by IncrementalAlterConfigs.")
 	}
-	if kind := namedKindOf(resource.ResourceType); kind != nil {
-		return a.alterNamed(r, kind, resource.ResourceName, validateOnly, func(map[string]string) (map[string]string, error) { return values, nil })
+	x.next = func(have map[string]string) (map[string]*string, error) {
+		keys := rules.ValueChange(have, nil)
+		maps.Copy(keys, values)
+		return keys, nil
 	}
-	return unknownResource(resource.ResourceType)
+	return x
 }

@@ -1,15 +1,14 @@
 package admin
 
 import (
-	"context"
-	"encoding/json"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/limits"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -43,77 +42,88 @@ func refuseCreatePartitions(request *kmsg.CreatePartitionsRequest, response *kms
 	}
 }
 
-func (a *Admin) createPartitions(r *codec.Request, request *kmsg.CreatePartitionsRequest) {
-	r.Respond(a.growRequested(r, request))
+// growth is a topic that is to get more partitions.
+type growth struct {
+	request *kmsg.CreatePartitionsRequestTopic
+	failure *failure
+	edit    *change.Edit
 }
 
-// growRequested has ended its claims when it returns.
-func (a *Admin) growRequested(
-	r *codec.Request, request *kmsg.CreatePartitionsRequest,
-) *kmsg.CreatePartitionsResponse {
+func (a *Admin) createPartitions(r *codec.Request, request *kmsg.CreatePartitionsRequest) {
 	ctx, cancel := a.deadline(r, request.TimeoutMillis)
 	defer cancel()
-	writing, stop := a.storeContext(r, request.TimeoutMillis)
-	defer stop()
 	times := make(map[string]int, len(request.Topics))
 	for i := range request.Topics {
 		times[request.Topics[i].Topic]++
 	}
-	response := request.ResponseKind().(*kmsg.CreatePartitionsResponse)
-	growing := make(map[string]*growth)
-	answered := make(map[string]bool)
+	var growths []*growth
+	var edits []*change.Edit
 	var added int64
-	mutations := newMutationQuota(r, createPartitionsStrictVersion)
 	for i := range request.Topics {
-		topic := &request.Topics[i]
-		if answered[topic.Topic] {
-			continue
+		g := &growth{request: &request.Topics[i]}
+		if times[g.request.Topic] == 0 {
+			continue // it is answered once
 		}
-		answered[topic.Topic] = true
-		before := added
-		failure := a.checkGrowth(r, topic, times[topic.Topic] > 1, &added)
-		if failure == nil && a.DropTopic != nil {
-			failure = a.asFailure(meta.ErrDevMode)
+		if g.failure = a.checkGrowth(r, g.request, times[g.request.Topic] > 1, &added); g.failure == nil {
+			g.edit = growthOf(g.request, request.ValidateOnly)
+			edits = append(edits, g.edit)
 		}
-		if failure == nil && request.ValidateOnly {
-			claim, err := a.tryGrowth(topic.Topic, topic.Count)
-			defer claim.End(false)
-			failure = a.asFailure(err)
+		growths, times[g.request.Topic] = append(growths, g), 0
+	}
+	mutations := newMutationQuota(r, createPartitionsStrictVersion)
+	a.writer.Write(r, change.Options{
+		Source: rules.Request, DryRun: request.ValidateOnly, TimeoutMs: request.TimeoutMillis, Wait: ctx, Charge: mutations.charge,
+	}, edits...)
+	for _, g := range growths {
+		if g.edit != nil {
+			g.failure = a.asFailure(g.edit.Err)
 		}
-		if failure == nil && !request.ValidateOnly {
-			failure = mutations.charge(int(added - before))
-		}
-		if failure == nil && !request.ValidateOnly {
-			var err error
-			if growing[topic.Topic], err = a.grow(writing, topic.Topic, topic.Count); err != nil {
-				delete(growing, topic.Topic)
-				failure = a.asFailure(err)
+	}
+	a.placement().placeManually(ctx, r, request.TimeoutMillis, manualGrowth(growths))
+	response := request.ResponseKind().(*kmsg.CreatePartitionsResponse)
+	for _, g := range growths {
+		result := kmsg.NewCreatePartitionsResponseTopic()
+		result.Topic = g.request.Topic
+		if g.failure != nil {
+			result.ErrorCode = g.failure.code.Code
+			if g.failure.message != "" {
+				result.ErrorMessage = &g.failure.message
 			}
 		}
-		result := kmsg.NewCreatePartitionsResponseTopic()
-		result.Topic = topic.Topic
-		setPartitionsResult(&result, failure)
 		response.Topics = append(response.Topics, result)
 	}
-	a.awaitGrowth(ctx, r, growing)
-	a.placement().placeManually(ctx, r, request.TimeoutMillis, manualGrowth(request, growing))
-	for i := range response.Topics {
-		if growth := growing[response.Topics[i].Topic]; growth != nil && growth.failure != nil {
-			setPartitionsResult(&response.Topics[i], growth.failure)
-		}
-	}
 	response.ThrottleMillis = mutations.throttleMs()
-	return response
+	r.Respond(response)
+}
+
+func growthOf(request *kmsg.CreatePartitionsRequestTopic, validateOnly bool) *change.Edit {
+	edit := &change.Edit{Kind: meta.KindTopic, Name: request.Topic}
+	if validateOnly {
+		edit.Lookup = change.AsServed
+	}
+	edit.Apply = func(before meta.Object) (meta.Object, error) {
+		topic := rules.As[*meta.KafkaTopic](before)
+		switch {
+		case topic == nil:
+			return nil, &failure{code: kerr.UnknownTopicOrPartition}
+		case request.Count == topic.Status.PartitionCount:
+			return nil, fail(kerr.InvalidPartitions, "Topic already has %d partition(s).", request.Count)
+		}
+		topic = topic.Copy()
+		topic.Spec.Partitions = new(request.Count)
+		return topic, nil
+	}
+	return edit
 }
 
 // manualGrowth returns the manual assignments of the partitions that were added.
-func manualGrowth(request *kmsg.CreatePartitionsRequest, growing map[string]*growth) (placements []manualPlacement) {
-	for _, topic := range request.Topics {
-		growth := growing[topic.Topic]
-		if growth == nil || growth.failure != nil || len(topic.Assignment) == 0 {
+func manualGrowth(growths []*growth) (placements []manualPlacement) {
+	for _, g := range growths {
+		topic := g.request
+		if g.failure != nil || !g.edit.Written || len(topic.Assignment) == 0 {
 			continue
 		}
-		m := manualPlacement{topic: topic.Topic, leaders: map[int32]int32{}, failure: &growth.failure}
+		m := manualPlacement{topic: topic.Topic, leaders: map[int32]int32{}, failure: &g.failure}
 		for i, assignment := range topic.Assignment {
 			m.leaders[topic.Count-int32(len(topic.Assignment)-i)] = assignment.Replicas[0]
 		}
@@ -122,154 +132,34 @@ func manualGrowth(request *kmsg.CreatePartitionsRequest, growing map[string]*gro
 	return placements
 }
 
-func setPartitionsResult(result *kmsg.CreatePartitionsResponseTopic, failure *failure) {
-	if failure == nil {
-		return
-	}
-	result.ErrorCode = failure.code.Code
-	if failure.message != "" {
-		result.ErrorMessage = &failure.message
-	}
-}
-
+// checkGrowth finds the faults that only this request can have.
 func (a *Admin) checkGrowth(r *codec.Request, request *kmsg.CreatePartitionsRequestTopic, duplicate bool, added *int64) *failure {
-	image := a.Images.Load()
-	topic := image.Topic(request.Topic)
+	image, facts := a.Images.Load(), a.writer.Facts()
+	topic, fixed := image.Topic(request.Topic), facts.FixedPartitions(request.Topic)
 	switch {
 	case duplicate:
 		return fail(kerr.InvalidRequest, "Duplicate topic name.")
 	case !a.allowed(r, auth.OperationAlter, auth.ResourceTopic, request.Topic):
 		return &failure{code: kerr.TopicAuthorizationFailed} // as Kafka, without a text
-	case meta.IsInternalTopicName(request.Topic) && !a.Config.ControllerUnstableAllowInternalCoordinatorPartitionIncrease:
-		return fail(kerr.InvalidRequest, "The partitions of the internal topic %s can't be increased: its existing keys would map to other partitions.", request.Topic)
+	case fixed != nil: // whatever the count is
+		return kafkaRefusal(fixed)
 	case topic == nil:
 		return &failure{code: kerr.UnknownTopicOrPartition}
-	case a.keepsSchemas(request.Topic):
-		return refuseForSchemas("get more partitions")
 	}
-	have := int32(len(topic.Partitions))
+	more := int64(request.Count) - int64(len(topic.Partitions))
 	switch {
-	case request.Count == have:
-		return fail(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
-	case request.Count < have:
-		return fail(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", request.Topic, have, request.Count)
-	}
-	more := int64(request.Count) - int64(have)
-	if *added+more > limits.PartitionsPerRequest {
+	case more <= 0:
+		return nil // the edit is refused
+	case *added+more > limits.PartitionsPerRequest:
 		return fail(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
+	case request.Assignment != nil && int64(len(request.Assignment)) != more:
+		return fail(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", more, len(request.Assignment))
 	}
-	if failure := checkBrokerPartitions(int64(image.PartitionCount()) + *added + more); failure != nil {
-		return failure
-	}
-	if request.Assignment != nil {
-		if int64(len(request.Assignment)) != more {
-			return fail(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", more, len(request.Assignment))
-		}
-		for _, assignment := range request.Assignment {
-			if failure := checkReplicas(image, assignment.Replicas, -1); failure != nil {
-				return failure
-			}
+	for _, assignment := range request.Assignment {
+		if failure := checkReplicas(image, assignment.Replicas, -1); failure != nil {
+			return failure
 		}
 	}
 	*added += more
 	return nil
-}
-
-// growth is a topic that gets more partitions.
-type growth struct {
-	resource   string
-	generation int64
-	before     *int32 // spec.partitions as it was
-	// first is the first new partition.
-	first, count int32
-	failure      *failure
-}
-
-// grow patches the resource.
-func (a *Admin) grow(ctx context.Context, name string, count int32) (*growth, error) {
-	growth := &growth{count: count}
-	if topic := a.Images.Load().Topic(name); topic != nil {
-		growth.first = int32(len(topic.Partitions))
-	}
-	patched, err := a.alterResource(ctx, name, func(topic *meta.KafkaTopic) (map[string]any, error) {
-		inForce, _ := topic.InForce()
-		if count <= inForce.PartitionCount {
-			return nil, fail(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", name, inForce.PartitionCount, count)
-		}
-		growth.before = topic.Spec.Partitions
-		return map[string]any{"partitions": count}, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	growth.resource, growth.generation = patched.Metadata.Name, patched.Metadata.Generation
-	return growth, nil
-}
-
-// awaitGrowth waits until the image shows the partitions. A growth that the
-// reconciler refuses is taken back.
-func (a *Admin) awaitGrowth(ctx context.Context, r *codec.Request, growing map[string]*growth) {
-	arrived := func(image *meta.Image, name string, growth *growth) bool {
-		topic := image.Topic(name)
-		return growth.failure != nil || topic == nil || int32(len(topic.Partitions)) >= growth.count
-	}
-	poll := refusalPoll()
-	for len(growing) > 0 {
-		slice, cancel := context.WithTimeout(ctx, poll.Next())
-		done := a.await(slice, func(image *meta.Image) bool {
-			for name, growth := range growing {
-				if growth.failure == nil && !a.hasGrown(image.Topic(name), growth) {
-					return false
-				}
-			}
-			return true
-		})
-		cancel()
-		if done {
-			return
-		}
-		if ctx.Err() != nil {
-			a.holdForGrowth(r, growing)
-			return
-		}
-		a.callStore(func() {
-			refusalOf := a.refusalFinder(ctx, len(growing))
-			for name, growth := range growing {
-				if arrived(a.Images.Load(), name, growth) {
-					continue
-				}
-				if reason, message := refusalOf(growth.resource, growth.generation); reason != "" {
-					growth.failure = refusalFailure(reason, message)
-					a.takeBackGrowth(name, growth)
-				}
-			}
-		})
-	}
-}
-
-// hasGrown reports whether the new partitions have leaders, or the topic is gone.
-func (a *Admin) hasGrown(topic *meta.Topic, growth *growth) bool {
-	return topic == nil ||
-		int32(len(topic.Partitions)) >= growth.count && a.placement().hasLeaders(topic, growth.first)
-}
-
-func (a *Admin) holdForGrowth(r *codec.Request, growing map[string]*growth) {
-	var changes []storedChange
-	for name, growth := range growing {
-		if growth.failure == nil {
-			grown := func(image *meta.Image) bool { return a.hasGrown(image.Topic(name), growth) }
-			changes = append(changes, a.topicChange(growth.resource, growth.generation, grown))
-		}
-	}
-	a.holdConnection(r, changes...)
-}
-
-func (a *Admin) takeBackGrowth(name string, growth *growth) {
-	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"partitions": growth.before}})
-	if err == nil {
-		_, err = a.Resources.Patch(a.pool.ctx, meta.KindTopic, growth.resource, patch)
-	}
-	if err != nil {
-		a.Logger.Warn("cannot revert a rejected partition count", "topic", name, "error", err)
-	}
 }

@@ -97,7 +97,7 @@ func (a inCluster) elect(r *codec.Request, request *kmsg.ElectLeadersRequest, im
 			request.Topics = append(request.Topics, named)
 		}
 	}
-	ctx, cancel := a.storeContext(r, request.TimeoutMillis)
+	ctx, cancel := a.writer.StoreContext(r, request.TimeoutMillis)
 	defer cancel()
 	results, moving := map[topicPartition]*failure{}, map[topicPartition]int32{}
 	whole := a.changeAssignment(ctx, func(c *assignment.Change) {

@@ -55,91 +55,114 @@ func (a *Admin) incrementalAlterConfigs(r *codec.Request, request *kmsg.Incremen
 	}
 	response := request.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 	response.ThrottleMillis = a.answerCalls(r, writingCalls, &request.UnknownTags, &response.UnknownTags)
+	var alterations []*alteration
 	for i := 0; i < len(request.Resources) && !r.AnswerRefused(); i++ {
 		resource := &request.Resources[i]
-		var problem *failure
-		if times[identity{resource.ResourceType, resource.ResourceName}] > 1 {
-			problem = fail(kerr.InvalidRequest, "Each resource must appear at most once.")
-		} else {
-			problem = a.alterIncrementally(r, resource, request.ValidateOnly)
+		x := &alteration{kind: resource.ResourceType, name: resource.ResourceName}
+		switch {
+		case times[identity{x.kind, x.name}] > 1:
+			x.failure = fail(kerr.InvalidRequest, "Each resource must appear at most once.")
+		case hasDuplicateKeys(resource.Configs):
+			x.failure = fail(kerr.InvalidRequest, "Error due to duplicate config keys")
+		case x.kind == kmsg.ConfigResourceTypeBrokerLogger:
+			x.failure = a.alterLevels(r, resource, request.ValidateOnly)
+		default:
+			x.next = func(have map[string]string) (map[string]*string, error) {
+				return a.operandsOf(x.kind).operate(have, resource.Configs)
+			}
 		}
+		alterations = append(alterations, x)
+	}
+	a.alterAll(r, request.ValidateOnly, alterations)
+	for _, x := range alterations {
 		result := kmsg.NewIncrementalAlterConfigsResponseResource()
-		result.ResourceType, result.ResourceName = resource.ResourceType, resource.ResourceName
-		if problem != nil {
-			result.ErrorCode, result.ErrorMessage = problem.code.Code, &problem.message
+		result.ResourceType, result.ResourceName = x.kind, x.name
+		if x.failure != nil {
+			result.ErrorCode, result.ErrorMessage = x.failure.code.Code, &x.failure.message
 		}
 		response.Resources = append(response.Resources, result)
 	}
 	r.Respond(response)
 }
 
-func (a *Admin) alterIncrementally(r *codec.Request, resource *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) *failure {
-	seen := make(map[string]bool, len(resource.Configs))
-	for i := range resource.Configs {
-		key := meta.DottedConfigKey(resource.Configs[i].Name)
-		if seen[key] {
-			return fail(kerr.InvalidRequest, "Error due to duplicate config keys")
-		}
-		seen[key] = true
+func hasDuplicateKeys(operations []kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+	seen := make(map[string]bool, len(operations))
+	for i := range operations {
+		seen[meta.DottedConfigKey(operations[i].Name)] = true
 	}
-	switch resource.ResourceType {
-	case kmsg.ConfigResourceTypeTopic:
-		return a.alterTopicConfig(r, resource.ResourceName, validateOnly, func(topic *meta.KafkaTopic) (configChange, error) {
-			return a.changeByOperations(topic, resource.Configs)
-		})
-	case kmsg.ConfigResourceTypeBroker:
-		return a.alterBroker(r, resource.ResourceName, validateOnly, func(values map[string]string) (map[string]string, error) {
-			return values, a.operateOnBroker(values, resource.Configs)
-		})
-	case kmsg.ConfigResourceTypeBrokerLogger:
-		levels := make(map[string]string, len(resource.Configs))
-		for i := range resource.Configs {
-			entry := &resource.Configs[i]
-			if entry.Op != kmsg.IncrementalAlterConfigOpSet || entry.Value == nil {
-				return fail(kerr.InvalidRequest, "The level of logger %s can only be set.", entry.Name)
-			}
-			levels[entry.Name] = *entry.Value
-		}
-		return a.alterLogger(r, resource.ResourceName, validateOnly, levels)
-	}
-	if kind := namedKindOf(resource.ResourceType); kind != nil {
-		return a.alterNamed(r, kind, resource.ResourceName, validateOnly, func(values map[string]string) (map[string]string, error) {
-			return values, a.operateOnNamed(kind, values, resource.Configs)
-		})
-	}
-	return unknownResource(resource.ResourceType)
+	return len(seen) < len(operations)
 }
 
-// changeByOperations turns the operations into values. APPEND and SUBTRACT start
-// from the override, without one from what the broker has in force.
-func (a *Admin) changeByOperations(topic *meta.KafkaTopic, operations []kmsg.IncrementalAlterConfigsRequestResourceConfig) (configChange, error) {
-	change := make(configChange, len(operations))
-	overrides, err := topic.ConfigOverrides()
-	if err != nil {
-		return nil, fail(kerr.InvalidConfig, "%s", err)
+func (a *Admin) alterLevels(r *codec.Request, resource *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) *failure {
+	levels := make(map[string]string, len(resource.Configs))
+	for _, entry := range resource.Configs {
+		if entry.Op != kmsg.IncrementalAlterConfigOpSet || entry.Value == nil {
+			return fail(kerr.InvalidRequest, "The level of logger %s can only be set.", entry.Name)
+		}
+		levels[entry.Name] = *entry.Value
 	}
+	return a.alterLogger(r, resource.ResourceName, validateOnly, levels)
+}
+
+// operands are the keys of a resource type.
+type operands struct {
+	keyOf func(string) *config.Key
+	// inForce returns the value of a key that is not set.
+	inForce func(key string) string
+	// unknown begins the error for a key that does not exist.
+	unknown              string
+	nullRemoves, noLists bool
+}
+
+func (a *Admin) operandsOf(kind kmsg.ConfigResourceType) operands {
+	if k := namedKindOf(kind); k != nil {
+		inForce := func(key string) string { return valueIn(k.keys.Describe(a.Config, nil), key) }
+		return operands{keyOf: k.keys.Key, inForce: inForce, unknown: k.keys.Unknown, noLists: k.keys.NoLists}
+	}
+	if kind == kmsg.ConfigResourceTypeBroker {
+		return operands{keyOf: config.AnyBrokerKey, inForce: a.Config.InForce, unknown: "Unknown broker config name"}
+	}
+	inForce := func(key string) string { return valueIn(a.Config.DescribeTopic(nil), key) }
+	return operands{keyOf: config.TopicKey, inForce: inForce, unknown: "Unknown topic config name", nullRemoves: true}
+}
+
+// operate turns operations into values. APPEND and SUBTRACT start from the value that is set, or
+// else from the one in force. What is not set can be deleted all the same: kafka-reassign-partitions
+// clears its throttles so.
+func (o operands) operate(have map[string]string, operations []kmsg.IncrementalAlterConfigsRequestResourceConfig) (map[string]*string, error) {
+	keys := make(map[string]*string, len(operations))
 	for i := range operations {
 		operation := &operations[i]
 		key := meta.DottedConfigKey(operation.Name)
-		known := config.TopicKey(key)
 		switch operation.Op {
 		case kmsg.IncrementalAlterConfigOpSet:
-			change[key] = operation.Value
+			if operation.Value == nil && !o.nullRemoves {
+				return nil, fail(kerr.InvalidRequest, "Null value not supported for : %s", operation.Name)
+			}
+			keys[key] = operation.Value
 		case kmsg.IncrementalAlterConfigOpDelete:
-			change[key] = nil
+			keys[key] = nil
 		case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
-			if known == nil {
-				return nil, fail(kerr.InvalidConfig, "Unknown topic config name: %s", operation.Name)
+			known := o.keyOf(key)
+			switch {
+			case o.noLists:
+				return nil, fail(kerr.InvalidConfig, "%s", notAList(operation.Op, operation.Name))
+			case known == nil:
+				return nil, fail(kerr.InvalidConfig, "%s: %s", o.unknown, operation.Name)
 			}
 			if failure := checkListOperation(known, operation); failure != nil {
 				return nil, failure
 			}
-			change[key] = a.listChange(key, overrides, operation)
+			current, isSet := have[key]
+			if !isSet {
+				current = o.inForce(key)
+			}
+			keys[key] = changedList(current, operation)
 		default:
 			return nil, fail(kerr.InvalidRequest, "Unknown operation %d on config %s", int8(operation.Op), operation.Name)
 		}
 	}
-	return change, nil
+	return keys, nil
 }
 
 // checkListOperation refuses APPEND and SUBTRACT where they mean nothing.
@@ -160,14 +183,6 @@ func notAList(op kmsg.IncrementalAlterConfigOp, key string) string {
 		word = "SUBTRACT"
 	}
 	return "Can't " + word + " to key " + key + " because its type is not LIST."
-}
-
-func (a *Admin) listChange(key string, overrides map[string]string, operation *kmsg.IncrementalAlterConfigsRequestResourceConfig) *string {
-	current, ok := overrides[key]
-	if !ok {
-		current = valueIn(a.Config.DescribeTopic(nil), key)
-	}
-	return changedList(current, operation)
 }
 
 // valueIn is what is in force for a key, "" for null.

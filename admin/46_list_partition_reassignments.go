@@ -48,11 +48,11 @@ func (a *Admin) listPartitionReassignments(r *codec.Request, request *kmsg.ListP
 // moving reads the newest state, so that a client sees what it has asked of another broker. Null topics
 // mean all topics.
 func (a inCluster) moving(r *codec.Request, request *kmsg.ListPartitionReassignmentsRequest) (answers []kmsg.ListPartitionReassignmentsResponseTopic, _ *failure) {
-	ctx, cancel := a.storeContext(r, request.TimeoutMillis)
+	ctx, cancel := a.writer.StoreContext(r, request.TimeoutMillis)
 	defer cancel()
 	var state *assignment.State
 	var err error
-	if a.callStore(func() { state, err = a.Cluster.Log.Refresh(ctx) }); err != nil {
+	if a.writer.CallStore(func() { state, err = a.Cluster.Log.Refresh(ctx) }); err != nil {
 		return nil, a.assignmentFailure(err)
 	}
 	image, topics := a.Images.Load(), request.Topics

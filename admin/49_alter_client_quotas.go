@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -10,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/auth/quota"
 	"kaas/codec"
@@ -72,12 +71,11 @@ func (a *Admin) alterClientQuotas(r *codec.Request, request *kmsg.AlterClientQuo
 			times[entities[i]]++
 		}
 	}
-	var changed []*meta.KafkaUser
-	var edits []*quotaEdit
+	var edits []*change.Edit
+	editOf, changes := make([]*change.Edit, len(entities)), make([]map[string]*float64, len(entities))
 	for i, entity := range entities {
-		var changes map[string]*float64
 		if problems[i] == nil {
-			changes, problems[i] = a.quotaChanges(entity, request.Entries[i].Ops)
+			changes[i], problems[i] = a.quotaChanges(entity, request.Entries[i].Ops)
 		}
 		switch {
 		case a.Quotas == nil:
@@ -85,26 +83,34 @@ func (a *Admin) alterClientQuotas(r *codec.Request, request *kmsg.AlterClientQuo
 		case problems[i] != nil:
 		case times[entity] > 1:
 			problems[i] = fail(kerr.InvalidRequest, "The entity %.200s occurs more than once in the request.", entity)
-		case a.DropTopic != nil:
-			problems[i] = a.asFailure(meta.ErrDevMode)
-		case request.ValidateOnly || len(changes) == 0:
-		case entity.NamedUser():
-			var stored *meta.KafkaUser
-			if stored, problems[i] = a.alterQuotas(r, entity.User.Value, changes); stored != nil {
-				changed = append(changed, stored)
-			}
+		case a.Backend.Writable() != nil:
+			problems[i] = a.asFailure(a.Backend.Writable())
+		case request.ValidateOnly || len(changes[i]) == 0:
 		default:
-			edits = append(edits, &quotaEdit{entry: i, entity: entity, changes: changes})
+			editOf[i] = a.quotaEdit(entity, changes[i])
+			edits = append(edits, editOf[i])
 		}
 	}
-	writer := &quotaWriter{Admin: a, request: r}
-	writer.alterAll(edits)
-	for _, edit := range edits {
-		problems[edit.entry] = a.asFailure(edit.err)
+	a.write(r, edits...)
+	for i, edit := range editOf {
+		switch {
+		case edit == nil:
+		case edit.Kind != meta.KindUser:
+			problems[i] = a.asFailure(edit.Err)
+		case errors.Is(edit.Err, meta.ErrNotFound):
+			problems[i] = a.alterQuotasInMemory(edit.Name, changes[i])
+		default:
+			problems[i] = a.userFailure(edit.Name, edit.Err, kerr.UnknownServerError)
+		}
 	}
-	a.awaitUsers(r, changed)
-	writer.awaitWritten(edits)
 	respondAlterQuotas(r, request, 0, func(entry int) *failure { return problems[entry] })
+}
+
+func (a *Admin) quotaEdit(entity quota.Entity, changes map[string]*float64) *change.Edit {
+	if !entity.NamedUser() {
+		return entityEdit(entity, changes)
+	}
+	return a.userEdit(entity.User.Value, func(user *meta.KafkaUser) (bool, error) { return a.changeQuotas(user, changes) })
 }
 
 // quotaChanges checks the operations of one entry. In the result, nil removes a key.
@@ -134,28 +140,6 @@ func (a *Admin) quotaChanges(entity quota.Entity, ops []kmsg.AlterClientQuotasRe
 	return changes, nil
 }
 
-// alterQuotas changes the override of a user, all or nothing. It returns the resource
-// that was written, if there is one.
-func (a *Admin) alterQuotas(r *codec.Request, user string, changes map[string]*float64) (*meta.KafkaUser, *failure) {
-	if a.Config.KafkaCompatibleAdmin() {
-		stored, err := a.growUser(r, user, urgentIfStored, func(resource *meta.KafkaUser) (bool, error) {
-			return a.changeQuotas(resource, changes), nil
-		})
-		return stored, a.userFailure(user, err, kerr.UnknownServerError)
-	}
-	stored, err := a.rewriteUser(r, user, func(ctx context.Context, resource *meta.KafkaUser) (meta.Object, error) {
-		patch, err := a.quotaPatch(resource, changes)
-		if err != nil {
-			return nil, err
-		}
-		return a.Resources.Patch(ctx, meta.KindUser, resource.Metadata.Name, patch)
-	})
-	if errors.Is(err, meta.ErrNotFound) {
-		return nil, a.alterQuotasInMemory(user, changes)
-	}
-	return stored, a.userFailure(user, err, kerr.UnknownServerError)
-}
-
 // quotasOf returns the quotas that a resource sets, or those in force if it cannot be read.
 func (a *Admin) quotasOf(resource *meta.KafkaUser) map[string]float64 {
 	spec, override, err := auth.ParseQuotas(resource)
@@ -168,26 +152,32 @@ func (a *Admin) quotasOf(resource *meta.KafkaUser) map[string]float64 {
 	return spec
 }
 
-// changeQuotas serves admin.compatibility=kafka, where a removed quota must stay removed. The last
-// key therefore takes spec.quotas with it.
-func (a *Admin) changeQuotas(resource *meta.KafkaUser, changes map[string]*float64) (changed bool) {
+// changeQuotas changes the override of a user. With admin.compatibility=kafka a removed quota must
+// stay removed, so the last key takes spec.quotas with it.
+func (a *Admin) changeQuotas(resource *meta.KafkaUser, changes map[string]*float64) (changed bool, _ error) {
+	metadata, asKafka := &resource.Metadata, a.Config.KafkaCompatibleAdmin()
+	had, overridden := metadata.Annotations[meta.QuotaOverrideAnnotation]
 	have := a.quotasOf(resource)
 	next := quota.Merge(have, changes)
+	delete(metadata.Annotations, meta.QuotaOverrideAnnotation)
 	switch {
-	case maps.Equal(have, next):
-		return false
-	case len(next) == 0:
-		delete(resource.Metadata.Annotations, meta.QuotaOverrideAnnotation)
+	case asKafka && maps.Equal(have, next):
+		return false, nil
+	case asKafka && len(next) == 0:
 		resource.Spec.Quotas = nil
-		return true
-	case isSpecQuotas(resource, next):
-		delete(resource.Metadata.Annotations, meta.QuotaOverrideAnnotation)
-		return true
-	case resource.Metadata.Annotations == nil:
-		resource.Metadata.Annotations = map[string]string{}
+		return true, nil
+	case len(next) == 0 && len(have) > 0 && !overridden:
+		// An override cannot be empty, so the quotas would stay in force.
+		return false, fail(kerr.InvalidRequest, "A request cannot remove the last quota that spec.quotas of KafkaUser %s sets; "+
+			"remove it from the manifest, or set admin.compatibility=kafka.", metadata.Name)
+	case len(next) == 0 || isSpecQuotas(resource, next):
+		return overridden, nil
+	case metadata.Annotations == nil:
+		metadata.Annotations = map[string]string{}
 	}
-	resource.Metadata.Annotations[meta.QuotaOverrideAnnotation] = auth.FormatQuotaOverride(next)
-	return true
+	override := auth.FormatQuotaOverride(next)
+	metadata.Annotations[meta.QuotaOverrideAnnotation] = override
+	return override != had, nil
 }
 
 // isSpecQuotas reports whether an override with these quotas would do nothing but hide later edits
@@ -195,29 +185,6 @@ func (a *Admin) changeQuotas(resource *meta.KafkaUser, changes map[string]*float
 func isSpecQuotas(resource *meta.KafkaUser, quotas map[string]float64) bool {
 	spec, _, _ := auth.ParseQuotas(resource) // nil if it is invalid
 	return maps.Equal(spec, quotas)
-}
-
-// quotaPatch is a JSON merge patch that merges changes onto the quotas which a resource
-// puts into force.
-func (a *Admin) quotaPatch(resource *meta.KafkaUser, changes map[string]*float64) ([]byte, error) {
-	metadata := map[string]any{"resourceVersion": resource.Metadata.ResourceVersion}
-	_, overridden := resource.Metadata.Annotations[meta.QuotaOverrideAnnotation]
-	have := a.quotasOf(resource)
-	switch next := quota.Merge(have, changes); {
-	case len(next) == 0 && len(have) > 0 && !overridden:
-		// An override cannot be empty, so the quotas would stay in force.
-		return nil, fail(kerr.InvalidRequest, "A request cannot remove the last quota that spec.quotas of KafkaUser %s sets; "+
-			"remove it from the manifest, or set admin.compatibility=kafka.", resource.Metadata.Name)
-	case len(next) > 0 && !isSpecQuotas(resource, next):
-		metadata["annotations"] = map[string]any{meta.QuotaOverrideAnnotation: auth.FormatQuotaOverride(next)}
-	case overridden && len(resource.Metadata.Annotations) == 1 && !a.RemoteStore:
-		// This leaves no empty mapping in the file. An API server may have an annotation of kubectl
-		// that the store does not show.
-		metadata["annotations"] = nil
-	case overridden:
-		metadata["annotations"] = map[string]any{meta.QuotaOverrideAnnotation: nil}
-	}
-	return json.Marshal(map[string]any{"metadata": metadata})
 }
 
 // alterQuotasInMemory: there is no resource to keep the quotas of a user in.

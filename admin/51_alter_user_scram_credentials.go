@@ -1,14 +1,17 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/auth/scram"
 	"kaas/codec"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
@@ -72,25 +75,29 @@ func (a *Admin) alterUserScramCredentials(r *codec.Request, request *kmsg.AlterU
 		return
 	}
 	problems := a.scramProblems(request)
-	var changed []*meta.KafkaUser
 	changes := scramChanges(request)
+	var edits []*change.Edit
 	for _, user := range scramUsers(request) {
-		if problems[user] != nil {
+		if problems[user] == nil {
+			edits = append(edits, a.credentialEdit(user, changes[user]))
+		}
+	}
+	a.write(r, edits...)
+	for _, edit := range edits {
+		user := edit.Name
+		// The principal of a tls user is CN=name, so a request for the plain name does not find it.
+		if other, ok := errors.AsType[*otherPrincipalError](edit.Err); ok {
+			problems[user] = checkTakesPassword(other.resource)
+		}
+		if problems[user] = cmp.Or(problems[user], a.userFailure(user, edit.Err, kerr.ResourceNotFound)); problems[user] != nil {
 			continue
 		}
-		stored, err := a.changeCredentials(r, user, changes[user])
-		if problem := a.userFailure(user, err, kerr.ResourceNotFound); problem != nil {
-			problems[user] = problem
-			continue
-		}
-		changed = append(changed, stored)
 		for mechanism, name := range map[int8]string{mechanismSHA256: scram.MechanismSHA256, mechanismSHA512: scram.Mechanism} {
 			if changes[user].deletes(mechanism) {
 				a.Logger.Info("a request deleted a user's credential", "user", user, "mechanism", name, r.Caller())
 			}
 		}
 	}
-	a.awaitUsers(r, changed)
 	respondAlterScram(r, request, 0, func(user string) *failure { return problems[user] })
 }
 
@@ -176,8 +183,8 @@ func (c credentialChanges) deletes(mechanism int8) bool {
 const usualSaltBytes = 256
 
 // priority lets a password be replaced however full the broker is, because that revokes the old one.
-func (c credentialChanges) priority(user *meta.KafkaUser) capacity.Priority {
-	if len(user.Spec.Authentication) == 0 {
+func (c credentialChanges) priority(before meta.Object) capacity.Priority {
+	if user := rules.As[*meta.KafkaUser](before); user == nil || len(user.Spec.Authentication) == 0 {
 		return capacity.Ordinary
 	}
 	for _, credential := range c {
@@ -206,11 +213,8 @@ func scramChanges(request *kmsg.AlterUserSCRAMCredentialsRequest) map[string]cre
 	return changes
 }
 
-func (a *Admin) changeCredentials(r *codec.Request, user string, changes credentialChanges) (*meta.KafkaUser, error) {
-	if a.DropTopic != nil {
-		return nil, a.asFailure(meta.ErrDevMode)
-	}
-	stored, err := a.growUser(r, user, changes.priority, func(resource *meta.KafkaUser) (bool, error) {
+func (a *Admin) credentialEdit(user string, changes credentialChanges) *change.Edit {
+	edit := a.userEdit(user, func(resource *meta.KafkaUser) (bool, error) {
 		if problem := a.checkChanges(user, resource, changes); problem != nil {
 			return false, problem
 		}
@@ -223,13 +227,8 @@ func (a *Admin) changeCredentials(r *codec.Request, user string, changes credent
 		a.Users.MarkRequested(resource, changes[mechanismSHA512], changes[mechanismSHA256])
 		return true, nil
 	})
-	// The principal of a tls user is CN=name, so a request for the plain name does not find it.
-	if other, ok := errors.AsType[*otherPrincipalError](err); ok {
-		if problem := checkTakesPassword(other.resource); problem != nil {
-			return nil, problem
-		}
-	}
-	return stored, err
+	edit.Priority = changes.priority
+	return edit
 }
 
 // checkChanges compares the changes with what the user has.

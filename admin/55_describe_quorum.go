@@ -9,6 +9,7 @@ import (
 	"kaas/auth"
 	"kaas/cluster/assignment"
 	"kaas/codec"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -38,9 +39,9 @@ func (a *Admin) describeQuorum(r *codec.Request, request *kmsg.DescribeQuorumReq
 	switch topics := request.Topics; {
 	case !a.allowedCluster(r, auth.OperationDescribe):
 		response.ErrorCode, response.ErrorMessage = kerr.ClusterAuthorizationFailed.Code, new("Cluster authorization failed.")
-	case len(topics) == 1 && topics[0].Topic == clusterMetadataTopic && len(topics[0].Partitions) == 1 && topics[0].Partitions[0].Partition == 0:
+	case len(topics) == 1 && topics[0].Topic == rules.MetadataTopicName && len(topics[0].Partitions) == 1 && topics[0].Partitions[0].Partition == 0:
 		image := a.Images.Load()
-		response.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: clusterMetadataTopic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{a.quorum(image)}}}
+		response.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: rules.MetadataTopicName, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{a.quorum(image)}}}
 		response.Nodes = quorumNodes(r.Session, image)
 	default:
 		for _, topic := range topics {

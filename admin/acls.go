@@ -41,7 +41,7 @@ func (a *Admin) aclsDenied(r *codec.Request, op auth.Operation) *failure {
 	switch {
 	case !a.allowedCluster(r, op):
 		return fail(kerr.ClusterAuthorizationFailed, clusterDenied)
-	case a.DropTopic == nil && !a.Config.EnforcesACLs():
+	case a.Backend.Writable() == nil && !a.Config.EnforcesACLs():
 		return fail(kerr.SecurityDisabled, "No Authorizer is configured.")
 	}
 	return nil

@@ -2,23 +2,23 @@ package admin
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
+	"kaas/admin/policy"
 	"kaas/auth"
 	"kaas/auth/audit"
 	"kaas/auth/quota"
-	"kaas/broker/errcode"
 	"kaas/broker/traffic"
 	"kaas/codec"
 	"kaas/internal/budget"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
+	"kaas/kube/rules"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/capacity"
@@ -38,40 +38,24 @@ type Logs interface {
 
 // Options wires the room.
 type Options struct {
-	Resources meta.ResourceStore // kube.DevStore in dev mode
-	Images    *meta.Images
-	Config    *config.Broker
-	Logs      Logs
-	Logger    *slog.Logger
+	Backend change.Backend
+	Images  *meta.Images
+	Config  *config.Broker
+	Logs    Logs
+	Logger  *slog.Logger
 	// Authorizer nil allows everything.
 	Authorizer auth.Authorizer
 	// Quotas nil: clients do not authenticate, so nobody has quotas.
 	Quotas *quota.Manager
 	// Users are those in force. nil: nobody.
 	Users *auth.Directory
-	// ResourcesDir is where resources are files, for messages; "": they are none.
-	ResourcesDir string
-	// Configs, if set, finds those of Resources by name. Otherwise a request lists them.
-	Configs meta.ConfigFinder
-	// RemoteStore says that Resources is a Kubernetes API server. Calls of it are then bounded by
-	// the request's timeout, and an outage is REQUEST_TIMED_OUT, which clients may retry.
-	RemoteStore bool
 	// Cluster is nil outside cluster mode.
 	Cluster *Cluster
-	// DropTopic removes a topic from the broker's registry in dev mode, where it
-	// is no resource (broker.Broker.DropTopic). nil in the other modes.
-	DropTopic func(ctx context.Context, name string) error
 	// CheckCreation refuses a new topic whose name has data on disk (broker.Broker.CheckCreation).
 	// nil refuses nothing.
 	CheckCreation func(name string, automatic bool) error
 	// Clients lists this broker's clients (broker.Broker.ClientsPage); nil: not served.
 	Clients func(traffic.Query, traffic.Viewer) traffic.Result
-	// Namespace is that of a cluster, and empty in the other modes.
-	Namespace string
-	// Trash is where pruned topics come back from. It may be nil.
-	Trash Trash
-	// CheckWrite returns why the store would not write a resource, for dry runs. It may be nil.
-	CheckWrite func(meta.Object) error
 	// Audit gets the changes of extension.WriteResources. It may be nil.
 	Audit *audit.Log
 	// MirrorReport is what the broker key mirror.status shows; nil: not served.
@@ -86,7 +70,7 @@ type Options struct {
 	LogLevel *slog.LevelVar
 	// BrokerSecurity nil refuses changes of the TLS and SASL keys.
 	BrokerSecurity BrokerSecurity
-	Policies       Policies
+	Policies       policy.Set
 	Clock          func() time.Time // nil: time.Now
 	// Memory has the shares of the memory limit. Without it they are unlimited.
 	Memory *budget.Budget
@@ -98,9 +82,9 @@ type Options struct {
 type Admin struct {
 	Options
 	pool           *Pool
+	writer         *change.Writer
 	devRefusals    obs.Limited
 	memoryRefusals obs.Limited
-	slowChanges    obs.Limited
 }
 
 // New makes the handlers and their pool.
@@ -122,7 +106,28 @@ func New(o Options) *Admin {
 		a.Clock = time.Now
 	}
 	a.pool = NewPool(int(o.Config.AdminWorkers), int(o.Config.AdminQueueSize), o.Logger)
+	a.writer = &change.Writer{
+		Backend: a.Backend, Config: a.Config, Images: a.Images, Users: a.Users, Quotas: a.Quotas,
+		Capacity: a.Capacity, Policies: a.Policies, Pool: a.pool, Logger: a.Logger, CheckCreation: a.CheckCreation,
+		Placement: func() change.Placement { return a.placement() },
+	}
 	return a
+}
+
+// TopicCreator makes topics for the broker's own needs.
+func (a *Admin) TopicCreator() meta.TopicCreator { return a.writer }
+
+// CheckCreationPolicy asks create.topic.policy about a topic that this client brings back from the trash.
+func (a *Admin) CheckCreationPolicy(client *codec.Session, topic meta.KafkaTopic, partitions int32) error {
+	denial, _ := a.Policies.Ask(a.pool.ctx, policy.Question{
+		Change:    rules.Change{After: &topic},
+		Accepted:  rules.Accepted{Partitions: partitions, Config: rules.ValuesOf(&topic)},
+		Principal: client.Principal, Host: client.RemoteHost, Replicas: a.Config.DefaultReplicationFactor,
+	})
+	if denial != "" {
+		return &failure{kerr.PolicyViolation, denial}
+	}
+	return nil
 }
 
 // Pool is where requests of class pool run, those of other rooms too.
@@ -154,49 +159,6 @@ func (a *Admin) visible(r *codec.Request, op auth.Operation, resource auth.Resou
 
 func (a *Admin) allowedCluster(r *codec.Request, op auth.Operation) bool {
 	return a.allowed(r, op, auth.ResourceCluster, auth.ClusterName)
-}
-
-// failure is one error of the protocol with its message for the user.
-type failure struct {
-	code    *kerr.Error
-	message string
-}
-
-func (f *failure) Error() string { return f.code.Message + ": " + f.message }
-
-func fail(code *kerr.Error, format string, arguments ...any) *failure {
-	return &failure{code, fmt.Sprintf(format, arguments...)}
-}
-
-// asFailure maps an error; nil for nil. What is not in errcode's table is the server's
-// fault, and logged: the client sees its text.
-func (a *Admin) asFailure(err error) *failure {
-	if err == nil {
-		return nil
-	}
-	var known *failure
-	if errors.As(err, &known) {
-		return known
-	}
-	if errors.Is(err, meta.ErrDevMode) { // the text that clients get does not say why
-		a.devRefusals.Info(a.Logger, "an admin write request was refused because the broker runs with --dev, which stores no resources; topics are auto-created")
-	}
-	if errors.Is(err, capacity.ErrFull) {
-		a.memoryRefusals.Warn(a.Logger, "an admin request was refused", "error", err)
-		return &failure{kerr.PolicyViolation, err.Error()}
-	}
-	var denied *meta.DeniedError
-	if errors.As(err, &denied) {
-		return &failure{kerr.PolicyViolation, denied.Message}
-	}
-	if a.retriable(err) {
-		return &failure{kerr.RequestTimedOut, err.Error()}
-	}
-	code := errcode.Admin.Of(err)
-	if code == kerr.UnknownServerError {
-		a.Logger.Error("an admin request failed with UNKNOWN_SERVER_ERROR", "error", err)
-	}
-	return &failure{code, err.Error()}
 }
 
 // refusing returns an API's Refuse. fill puts the error code into the response, for all that the

@@ -2,17 +2,17 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -21,176 +21,95 @@ import (
 // each broker and one for all. A change is one create or merge patch; the reply
 // waits a moment until it is in force.
 
-// alterBroker changes what is set for this broker (its id) or for all (""). next
-// turns the values that are set into those that shall be; it may change its
-// argument.
-func (a *Admin) alterBroker(r *codec.Request, name string, validateOnly bool, next func(map[string]string) (map[string]string, error)) *failure {
+// alterBroker changes what is set for this broker (its id) or for all ("").
+func (a *Admin) alterBroker(r *codec.Request, options change.Options, x *alteration) *failure {
 	if !a.allowedCluster(r, auth.OperationAlterConfigs) {
 		return fail(kerr.ClusterAuthorizationFailed, "Authorization failed.")
 	}
-	if a.DropTopic != nil {
-		return a.asFailure(meta.ErrDevMode)
+	if err := a.Backend.Writable(); err != nil {
+		return a.asFailure(err)
 	}
-	if failure := a.checkBrokerName(name, "Node", "Unexpected broker id, expected %d, but received %s"); failure != nil {
+	if failure := a.checkBrokerName(x.name, "Node", "Unexpected broker id, expected %d, but received %s"); failure != nil {
 		return failure
 	}
-	layer := config.ForCluster
-	var brokerID *int32
-	if name != "" {
-		layer, brokerID = config.ForBroker, &a.Config.NodeID
+	b := &brokerAlteration{Admin: a, alteration: x, dryRun: options.DryRun, empty: meta.NewKafkaBrokerConfig(nil)}
+	if x.name != "" {
+		b.empty = meta.NewKafkaBrokerConfig(&a.Config.NodeID)
 	}
-	vet := func(metadata *meta.ObjectMeta, have, want map[string]string) error {
-		if denied := a.vetConfigs(r, validateOnly, metadata, "", name, valueChange(have, want), want); denied != nil {
-			return denied
-		}
-		return nil
+	b.Edit = change.Edit{Kind: meta.KindBrokerConfig, Name: b.empty.KafkaName(), Apply: b.apply, Prepare: b.prepare}
+	a.writer.Write(r, options, &b.Edit)
+	if options.DryRun {
+		return a.asFailure(b.Err)
 	}
-	ctx, cancel := a.storeContext(r, noTimeout)
+	ctx, cancel := a.writer.StoreContext(r, 0)
 	defer cancel()
-	for attempts := 1; ; attempts++ {
-		err := a.alterBrokerOnce(ctx, r, layer, brokerID, validateOnly, next, vet)
-		changedMeanwhile := errors.Is(err, meta.ErrConflict) || errors.Is(err, meta.ErrAlreadyExists) || errors.Is(err, meta.ErrNotFound)
-		if !changedMeanwhile || !a.retryConflict(ctx, attempts) {
-			return a.asFailure(err)
-		}
+	if unused := b.unusedPasswords(ctx); len(unused) > 0 {
+		a.writer.CallStore(func() { a.BrokerSecurity.RemovePasswords(ctx, unused) })
 	}
-}
-
-func (a *Admin) alterBrokerOnce(ctx context.Context, r *codec.Request, layer config.Layer, brokerID *int32, validateOnly bool,
-	next func(map[string]string) (map[string]string, error), vet func(metadata *meta.ObjectMeta, have, want map[string]string) error) error {
-	objects, err := a.listConfigs(ctx, meta.KindBrokerConfig)
-	if err != nil {
-		return err
-	}
-	resource := meta.BrokerConfigFor(objects, brokerID)
-	have, metadata := make(map[string]string), &meta.ObjectMeta{}
-	if resource != nil {
-		metadata = &resource.Metadata
-		if have, err = resource.ConfigValues(); err != nil {
-			return fail(kerr.InvalidConfig, "%s", err)
-		}
-	}
-	want, err := next(maps.Clone(have))
-	if err != nil {
-		return err
-	}
-	want = maps.Clone(want) // next may return the same map for each attempt
-	passwords, err := a.takePasswords(want)
-	if err != nil {
-		return err
-	}
-	if invalid := a.checkBrokerValues(layer, want); invalid != nil {
-		return invalid
-	}
-	if err := vet(metadata, have, want); err != nil {
-		return err
-	}
-	listeners := layer == config.ForBroker && touchesListeners(have, want, next)
-	if listeners {
-		if err := a.checkListeners(ctx, want, passwords); err != nil {
-			return err
-		}
-	}
-	if validateOnly {
-		return nil
-	}
-	if len(have)+len(want) > 0 {
-		if err := a.storeBrokerConfig(ctx, r, layer, brokerID, resource, have, want, passwords); err != nil {
-			return err
-		}
-	}
-	if listeners {
+	if b.Err == nil && b.listeners {
 		a.pool.Park(a.BrokerSecurity.Reload)
 	}
-	return nil
+	return a.asFailure(b.Err)
 }
 
-func (a *Admin) checkBrokerValues(layer config.Layer, want map[string]string) *failure {
-	err := a.Config.CheckDynamic(layer, want)
+type brokerAlteration struct {
+	*Admin
+	*alteration
+	change.Edit
+	dryRun bool
+	empty  *meta.KafkaBrokerConfig
+
+	// passwords are those of the last attempt, by their new keys in the Secret. stored has the keys of
+	// all attempts.
+	passwords map[string]string
+	stored    []string
+	// listeners says that the request names a key of TLS, SASL or one listener. Setting a key to the
+	// value that it has counts: that is how Kafka's users reload a key store.
+	listeners bool
+}
+
+func (b *brokerAlteration) apply(before meta.Object) (meta.Object, error) {
+	have, want, keys, err := b.values(before)
 	if err == nil {
-		return nil
+		b.passwords, err = b.takePasswords(want)
 	}
-	if unknown := config.UnknownKeyError(""); errors.As(err, &unknown) {
-		return fail(kerr.InvalidConfig, "%s", err) // Kafka keeps what it does not know
+	b.Keys = rules.ValueChange(have, want)
+	b.listeners = b.name != "" && hasListenerKey(keys)
+	switch {
+	case err != nil || len(b.Keys) == 0:
+		return before, err
+	case before == nil:
+		before = b.empty
 	}
-	return fail(kerr.InvalidRequest, "%s", err) // ConfigAdminManager.validateBrokerConfigChange
+	return change.WithValues(before, want, config.AnyBrokerKey), nil
 }
 
-// storeBrokerConfig writes the passwords and the resource, and waits a moment until want is in force.
-func (a *Admin) storeBrokerConfig(ctx context.Context, r *codec.Request, layer config.Layer, brokerID *int32, resource *meta.KafkaBrokerConfig, have, want, passwords map[string]string) (err error) {
-	a.callStore(func() {
-		if maps.Equal(have, want) {
-			return // the wait remains, because the reconciler may have refused these values
-		}
-		if len(passwords) > 0 {
-			if err = a.BrokerSecurity.StorePasswords(ctx, passwords); err != nil {
-				return
-			}
-		}
-		if resource == nil {
-			resource, err = a.createBrokerConfig(ctx, brokerID, want)
-		} else {
-			resource, err = a.patchBrokerConfig(ctx, resource, want)
-		}
-		// After an outage or a timeout the resource may have been written all the same.
-		if err != nil && len(passwords) > 0 && !errors.Is(err, meta.ErrUnavailable) && ctx.Err() == nil {
-			a.BrokerSecurity.RemovePasswords(ctx, slices.Collect(maps.Keys(passwords)))
-		}
-	})
-	if err != nil {
+func (b *brokerAlteration) prepare(ctx context.Context, c rules.Change) (err error) {
+	if b.listeners {
+		err = b.checkListeners(ctx, rules.ValuesOf(c.After), b.passwords)
+	}
+	if err != nil || b.dryRun || len(b.passwords) == 0 {
 		return err
 	}
-	change := storedChange{
-		await:    func(ctx context.Context) error { return a.Config.AwaitDynamic(ctx, layer, want) },
-		refusal:  a.configRefusal(meta.KindBrokerConfig, &resource.Metadata, kerr.InvalidRequest),
-		followUp: clientOf(r).AwaitTopicDefaults,
-	}
-	inForce, refused := a.awaitChange(r, change)
-	if refused != nil {
-		return refused
-	}
-	if unused := a.unusedPasswords(have, want); inForce && len(unused) > 0 && layer == config.ForBroker {
-		a.callStore(func() { a.BrokerSecurity.RemovePasswords(ctx, unused) })
-	}
-	return nil
+	b.stored = slices.AppendSeq(b.stored, maps.Keys(b.passwords))
+	b.writer.CallStore(func() { err = b.BrokerSecurity.StorePasswords(ctx, b.passwords) })
+	return err
 }
 
-func (a *Admin) createBrokerConfig(ctx context.Context, brokerID *int32, values map[string]string) (*meta.KafkaBrokerConfig, error) {
-	resource := meta.NewKafkaBrokerConfig(brokerID)
-	resource.Spec.Config = make(map[string]any, len(values))
-	for key, value := range values {
-		resource.Spec.Config[key] = brokerValue(key, value)
+// unusedPasswords returns the keys that this broker has generated, and to which nothing refers.
+func (b *brokerAlteration) unusedPasswords(ctx context.Context) []string {
+	references := func(resource meta.Object) []string {
+		return slices.Collect(maps.Values(config.PasswordReferences(rules.ValuesOf(resource))))
 	}
-	return asResource[*meta.KafkaBrokerConfig](a.Resources.Create(ctx, resource))
-}
-
-func (a *Admin) patchBrokerConfig(ctx context.Context, resource *meta.KafkaBrokerConfig, values map[string]string) (*meta.KafkaBrokerConfig, error) {
-	raw, err := configPatch(resource.Metadata.ResourceVersion, valuesPatch(resource.Spec.Config, values, config.AnyBrokerKey))
-	if err != nil {
-		return nil, err
+	candidates, used := b.stored, []string(nil)
+	// After an outage or a timeout the resource may have been written all the same.
+	if b.Written || errors.Is(b.Err, meta.ErrUnavailable) || ctx.Err() != nil {
+		used = references(b.After)
 	}
-	return asResource[*meta.KafkaBrokerConfig](a.Resources.Patch(ctx, meta.KindBrokerConfig, resource.Metadata.Name, raw))
-}
-
-// brokerValue is a value as it stands in a manifest.
-func brokerValue(key, text string) any { return typedValue(config.AnyBrokerKey(key), text) }
-
-// operateOnBroker applies the operations of an incremental change to the values.
-func (a *Admin) operateOnBroker(values map[string]string, operations []kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
-	return operate(values, operations, config.AnyBrokerKey, func(key string) string { return a.Config.InForce(key) }, "Unknown broker config name")
-}
-
-// typedValue is a config value as it stands in a manifest: numbers and booleans as
-// such when that loses nothing, else text.
-func typedValue(known *config.Key, text string) any {
-	switch {
-	case known == nil:
-	case slices.Contains([]config.Type{config.Int, config.Long, config.Short}, known.Type):
-		if number, err := strconv.ParseInt(text, 10, 64); err == nil && strconv.FormatInt(number, 10) == text {
-			return json.Number(text)
-		}
-	case known.Type == config.Boolean && (text == "true" || text == "false"):
-		return text == "true"
+	if b.Written && b.InForce && b.name != "" {
+		candidates = append(candidates, references(b.Before)...)
 	}
-	return text
+	return slices.DeleteFunc(candidates, func(key string) bool {
+		return !strings.HasPrefix(key, b.generatedPrefix()) || slices.Contains(used, key)
+	})
 }

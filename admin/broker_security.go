@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -54,22 +53,8 @@ func (a *Admin) takePasswords(values map[string]string) (map[string]string, erro
 	return passwords, nil
 }
 
-// unusedPasswords returns the generated keys that before refers to and after does not.
-func (a *Admin) unusedPasswords(before, after map[string]string) []string {
-	used := slices.Collect(maps.Values(config.PasswordReferences(after)))
-	return slices.DeleteFunc(slices.Collect(maps.Values(config.PasswordReferences(before))), func(key string) bool {
-		return !strings.HasPrefix(key, a.generatedPrefix()) || slices.Contains(used, key)
-	})
-}
-
-// touchesListeners says whether a request sets, changes or removes a key of TLS, SASL or one listener.
-// Setting a key to the value that it has counts: that is how Kafka's users reload a key store.
-func touchesListeners(have, want map[string]string, next func(map[string]string) (map[string]string, error)) bool {
-	keys := slices.Collect(maps.Keys(valueChange(have, want)))
-	if named, err := next(map[string]string{}); err == nil {
-		keys = slices.AppendSeq(keys, maps.Keys(named))
-	}
-	return slices.ContainsFunc(keys, config.IsListenerKey)
+func hasListenerKey(keys map[string]*string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(keys)), config.IsListenerKey)
 }
 
 // checkListeners refuses values with which the listeners could not be served.
@@ -78,7 +63,7 @@ func (a *Admin) checkListeners(ctx context.Context, values, passwords map[string
 		return fail(kerr.InvalidRequest, "This broker does not change the settings of listeners while it runs.")
 	}
 	a.pool.Park(func() { err = a.BrokerSecurity.Check(ctx, values, passwords) })
-	if err == nil || a.retriable(err) || errors.Is(err, context.DeadlineExceeded) {
+	if err == nil || a.Backend.Transient(err) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
 	return fail(kerr.InvalidRequest, "%s", err)

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/cluster/assignment"
 	"kaas/codec"
 	"kaas/logstore"
@@ -21,11 +22,7 @@ type Cluster struct {
 // placement is what admin requests need to know or change about where partitions are. One broker has
 // them all (alone). In a cluster the assignment log decides (inCluster, reassign.go).
 type placement interface {
-	// hasLeaders reports whether the partitions of a topic of the image, from this one on, have been
-	// created. topic may be nil.
-	hasLeaders(topic *meta.Topic, from int32) bool
-	// awaitRetired waits until the coordinators no longer know these deleted topics.
-	awaitRetired(ctx context.Context, topics map[meta.UUID]string) error
+	change.Placement
 	// placeManually gives new partitions the leaders that a request has named, and waits until wait ends.
 	placeManually(wait context.Context, r *codec.Request, timeoutMs int32, placements []manualPlacement)
 	// move passes each a function that starts a valid reassignment, or cancels one if replicas is nil.
@@ -54,12 +51,12 @@ func (a *Admin) placement() placement {
 // alone is the placement of a standalone broker, which is the only replica of everything.
 type alone struct{}
 
-func (alone) hasLeaders(topic *meta.Topic, _ int32) bool                              { return topic != nil }
+func (alone) HasLeaders(topic *meta.Topic, _ int32) bool                              { return topic != nil }
 func (alone) placeManually(context.Context, *codec.Request, int32, []manualPlacement) {}
 func (alone) controller(image *meta.Image) (int32, int32, int64)                      { return image.NodeID, 1, 1 }
 func (alone) volumeOf(dir string) string                                              { return dir }
 
-func (alone) awaitRetired(context.Context, map[meta.UUID]string) error { return nil }
+func (alone) AwaitRetired(context.Context, []meta.UUID) error { return nil }
 
 func (alone) move(_ *codec.Request, _ int32, each func(mover)) *failure {
 	each(func(_ *meta.Topic, _ int32, replicas []int32) *failure {

@@ -10,6 +10,7 @@ import (
 
 	"kaas/cluster/assignment"
 	"kaas/internal/testkit/testutil"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -139,11 +140,11 @@ func TestDescribeQuorumInACluster(t *testing.T) {
 	describe := func(topic string) kmsg.DescribeQuorumResponseTopicPartition {
 		return h.call(quorumRequest(topic), 2).(*kmsg.DescribeQuorumResponse).Topics[0].Partitions[0]
 	}
-	if got := describe(clusterMetadataTopic); got.ErrorCode != kerr.NotLeaderForPartition.Code {
+	if got := describe(rules.MetadataTopicName); got.ErrorCode != kerr.NotLeaderForPartition.Code {
 		t.Errorf("without a controller: %+v", got)
 	}
 	h.change(func(c *assignment.Change) { c.Controller, c.ControllerEpoch = 2, 7 })
-	if got := describe(clusterMetadataTopic); got.ErrorCode != 0 || got.LeaderID != 2 || got.LeaderEpoch != 7 || len(got.CurrentVoters) != 3 || got.CurrentVoters[2].LogEndOffset != got.HighWatermark {
+	if got := describe(rules.MetadataTopicName); got.ErrorCode != 0 || got.LeaderID != 2 || got.LeaderEpoch != 7 || len(got.CurrentVoters) != 3 || got.CurrentVoters[2].LogEndOffset != got.HighWatermark {
 		t.Errorf("%+v", got)
 	}
 	if got := describe("t"); got.ErrorCode != kerr.UnknownTopicOrPartition.Code {

@@ -1,175 +1,117 @@
 package admin
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"maps"
-	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/config"
 )
 
-// What AlterConfigs and IncrementalAlterConfigs share: one merge patch of
-// spec.config per resource, all or nothing.
+// This file has what AlterConfigs and IncrementalAlterConfigs share. The changes of one resource are
+// one write, all or nothing.
 
-// configChange is what a request wants of one topic: the new value of each key,
-// nil to remove it.
-type configChange map[string]*string
+// alteration is what a request wants of the configuration of one topic, broker, group or subscription.
+type alteration struct {
+	kind kmsg.ConfigResourceType
+	name string
+	// next returns the new value of each key that the request sets, and nil for one that it removes.
+	// have are the values that are set.
+	next func(have map[string]string) (map[string]*string, error)
 
-// alterResource patches spec of a topic's resource. What to patch is decided
-// anew when someone else changed the resource in between. An empty patch writes
-// nothing.
-func (a *Admin) alterResource(ctx context.Context, name string, decide func(*meta.KafkaTopic) (map[string]any, error)) (patched *meta.KafkaTopic, err error) {
-	for attempts := 1; ; attempts++ {
-		a.callStore(func() { patched, err = a.alterResourceOnce(ctx, name, decide) })
-		if !errors.Is(err, meta.ErrConflict) || !a.retryConflict(ctx, attempts) {
-			return patched, err
+	failure *failure
+	edit    *change.Edit
+}
+
+// alterAll carries out the alterations that have a next and no failure, and sets their failures.
+func (a *Admin) alterAll(r *codec.Request, validateOnly bool, alterations []*alteration) {
+	options := change.Options{Source: rules.Request, DryRun: validateOnly}
+	var edits []*change.Edit
+	for _, x := range alterations {
+		switch named := namedKindOf(x.kind); {
+		case x.failure != nil || x.next == nil:
+		case x.kind == kmsg.ConfigResourceTypeTopic:
+			x.edit, x.failure = a.topicAlteration(r, x)
+		case x.kind == kmsg.ConfigResourceTypeBroker:
+			x.failure = a.alterBroker(r, options, x)
+		case named != nil:
+			x.edit, x.failure = a.namedAlteration(r, named, x)
+		default:
+			x.failure = unknownResource(x.kind)
+		}
+		if x.edit != nil {
+			edits = append(edits, x.edit)
+		}
+	}
+	a.writer.Write(r, options, edits...)
+	for _, x := range alterations {
+		if x.edit == nil {
+			continue
+		}
+		x.failure = a.asFailure(x.edit.Err)
+		if refusal, ok := errors.AsType[*rules.Refusal](x.edit.Err); ok {
+			x.failure = manifestRefusal(refusal) // a fault that is not in the values was in the manifest before
 		}
 	}
 }
 
-func (a *Admin) alterResourceOnce(ctx context.Context, name string, decide func(*meta.KafkaTopic) (map[string]any, error)) (*meta.KafkaTopic, error) {
-	topic, err := a.topicResource(ctx, name)
+// values returns those that are set for a resource, which may be nil, and those that shall be.
+func (x *alteration) values(resource meta.Object) (have, want map[string]string, keys map[string]*string, err error) {
+	switch o := resource.(type) {
+	case *meta.KafkaTopic:
+		have, err = o.ConfigOverrides()
+	case rules.ConfigResource:
+		have, err = o.ConfigValues()
+	}
 	if err != nil {
-		return nil, err
+		return nil, nil, nil, fail(kerr.InvalidConfig, "%s", err)
 	}
-	spec, err := decide(topic)
-	if err != nil || len(spec) == 0 {
-		return topic, err
-	}
-	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{"resourceVersion": topic.Metadata.ResourceVersion},
-		"spec":     spec,
-	})
-	if err != nil {
-		return nil, err
-	}
-	demand, priority := demandAfter(topic, spec)
-	return withMemory[*meta.KafkaTopic](a, demand, priority, func() (meta.Object, error) {
-		return a.Resources.Patch(ctx, meta.KindTopic, topic.Metadata.Name, patch)
-	})
-}
-
-// specPatch turns a change into a patch of spec.config. A key may stand in the
-// manifest in its dotted or its camelCase form; the change replaces either.
-func specPatch(topic *meta.KafkaTopic, change configChange) map[string]any {
-	forms := make(map[string][]string) // dotted key → as written
-	for key := range topic.Spec.Config {
-		dotted := meta.DottedConfigKey(key)
-		forms[dotted] = append(forms[dotted], key)
-	}
-	patch := make(map[string]any)
-	for key, value := range change {
+	keys, err = x.next(have)
+	want = make(map[string]string, len(have)+len(keys))
+	maps.Copy(want, have)
+	for key, value := range keys {
 		if value == nil {
-			for _, written := range forms[key] {
-				patch[written] = nil
-			}
-			continue
+			delete(want, key)
+		} else {
+			want[key] = *value
 		}
-		target := key
-		if written := forms[key]; len(written) > 0 && !slices.Contains(written, key) {
-			target = written[0]
-		}
-		for _, written := range forms[key] {
-			if written != target {
-				patch[written] = nil
-			}
-		}
-		if text, err := overrideText(topic, target); err == nil && text == *value {
-			continue
-		}
-		patch[target] = resourceValue(key, *value)
 	}
-	if len(patch) == 0 {
-		return nil
-	}
-	return map[string]any{"config": patch}
+	return have, want, keys, err
 }
 
-func overrideText(topic *meta.KafkaTopic, written string) (string, error) {
-	one := &meta.KafkaTopic{}
-	value, ok := topic.Spec.Config[written]
-	if !ok {
-		return "", meta.ErrNotFound
-	}
-	one.Spec.Config = map[string]any{written: value}
-	overrides, err := one.ConfigOverrides()
-	return overrides[meta.DottedConfigKey(written)], err
-}
-
-// applied is what overrides a topic has after a change.
-func applied(topic *meta.KafkaTopic, change configChange) (map[string]string, error) {
-	overrides, err := topic.ConfigOverrides()
-	if err != nil {
-		return nil, fail(kerr.InvalidConfig, "%s", err)
-	}
-	for key, value := range change {
-		if value == nil {
-			delete(overrides, key)
-			continue
-		}
-		overrides[key] = *value
-	}
-	return overrides, nil
-}
-
-// alterTopicConfig validates a change and, unless validateOnly, patches the
-// resource and waits a moment until the broker acts on it, so that a client
-// reads what it wrote. change is asked with the resource as it is now.
-func (a *Admin) alterTopicConfig(r *codec.Request, name string, validateOnly bool, changeFor func(*meta.KafkaTopic) (configChange, error)) *failure {
+func (a *Admin) topicAlteration(r *codec.Request, x *alteration) (*change.Edit, *failure) {
+	missing := func() *failure { return fail(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", x.name) }
 	switch {
-	case name == "":
-		return fail(kerr.InvalidRequest, "Default topic resources are not allowed.")
-	case !a.allowed(r, auth.OperationAlterConfigs, auth.ResourceTopic, name):
-		return fail(kerr.TopicAuthorizationFailed, "Topic authorization failed.")
-	case a.DropTopic != nil:
-		return a.asFailure(meta.ErrDevMode)
-	case a.Images.Load().Topic(name) == nil:
-		return fail(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
+	case x.name == "":
+		return nil, fail(kerr.InvalidRequest, "Default topic resources are not allowed.")
+	case !a.allowed(r, auth.OperationAlterConfigs, auth.ResourceTopic, x.name):
+		return nil, fail(kerr.TopicAuthorizationFailed, "Topic authorization failed.")
+	case a.Backend.Writable() != nil:
+		return nil, a.asFailure(a.Backend.Writable())
+	case a.Images.Load().Topic(x.name) == nil:
+		return nil, missing()
 	}
-	var after map[string]string
-	ctx, cancel := a.storeContext(r, noTimeout)
-	defer cancel()
-	patched, err := a.alterResource(ctx, name, func(topic *meta.KafkaTopic) (map[string]any, error) {
-		change, err := changeFor(topic)
+	edit := &change.Edit{Kind: meta.KindTopic, Name: x.name}
+	edit.Apply = func(before meta.Object) (meta.Object, error) {
+		if before == nil {
+			return nil, missing()
+		}
+		_, want, keys, err := x.values(before)
 		if err != nil {
 			return nil, err
 		}
-		if after, err = applied(topic, change); err != nil {
-			return nil, err
-		}
-		if err := config.CheckTopic(a.Config, name, topic.Status.Config, after); err != nil {
-			return nil, fail(kerr.InvalidConfig, "%s", err)
-		}
-		if denied := a.vetConfigs(r, validateOnly, &topic.Metadata, name, "", change, after); denied != nil {
-			return nil, denied
-		}
-		if validateOnly {
-			return nil, nil
-		}
-		return specPatch(topic, change), nil
-	})
-	if errors.Is(err, meta.ErrNotFound) {
-		return fail(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
+		edit.Keys = keys
+		return change.WithValues(before, want, config.TopicKey), nil
 	}
-	if err != nil || validateOnly {
-		return a.asFailure(err)
-	}
-	shown := func(image *meta.Image) bool {
-		topic := image.Topic(name)
-		return topic == nil || maps.Equal(topic.Config, after)
-	}
-	change := a.topicChange(patched.Metadata.Name, patched.Metadata.Generation, shown)
-	_, refused := a.awaitChange(r, change)
-	return refused
+	return edit, nil
 }
 
 // checkBrokerName says whether a request may name this broker resource.

@@ -7,15 +7,17 @@ import (
 
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/kube/rules"
 )
 
 // vetDeadLetterTopic keeps a user of a confined namespace from having the broker write to another
 // team's topic, or create one. Such a user can give itself AlterConfigs on its groups, which is all that
 // Kafka asks for.
-func (a *Admin) vetDeadLetterTopic(r *codec.Request, have, want map[string]string) *failure {
+func (a *Admin) vetDeadLetterTopic(r *codec.Request, c rules.Change) error {
+	have, want := rules.ValuesOf(c.Before), rules.ValuesOf(c.After)
 	const key = "errors.deadletterqueue.topic.name"
 	topic := strings.TrimSpace(want[key])
-	if !a.RemoteStore || topic == "" || want[key] == have[key] {
+	if !a.Backend.InKubernetes() || topic == "" || want[key] == have[key] {
 		return nil
 	}
 	account := a.Users.Account(userOf(r.Session.Principal))

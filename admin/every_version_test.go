@@ -10,6 +10,7 @@ import (
 
 	"kaas/codec"
 	"kaas/internal/bufpool"
+	"kaas/kube/rules"
 )
 
 // versionCase asks one thing of one key. codes are what the answer says, one for each
@@ -200,7 +201,7 @@ func topicCases(cases map[int16]versionCase) {
 	}, func(r kmsg.Response) []int16 {
 		return codesOf(r.(*kmsg.AlterPartitionAssignmentsResponse).Topics[0].Partitions, func(p *kmsg.AlterPartitionAssignmentsResponseTopicPartition) int16 { return p.ErrorCode })
 	}, always(3), nil}
-	cases[55] = versionCase{0, 2, func(*harness, int16) kmsg.Request { return quorumRequest(clusterMetadataTopic) }, func(r kmsg.Response) []int16 {
+	cases[55] = versionCase{0, 2, func(*harness, int16) kmsg.Request { return quorumRequest(rules.MetadataTopicName) }, func(r kmsg.Response) []int16 {
 		response := r.(*kmsg.DescribeQuorumResponse)
 		quorum := response.Topics[0].Partitions[0]
 		return []int16{response.ErrorCode, quorum.ErrorCode, int16(quorum.LeaderID), int16(len(quorum.CurrentVoters))}

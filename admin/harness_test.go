@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
+	"kaas/admin/policy"
 	"kaas/auth"
 	"kaas/auth/quota"
 	"kaas/codec"
@@ -20,6 +21,7 @@ import (
 	"kaas/internal/testkit/storetest"
 	"kaas/kube"
 	"kaas/kube/filestore"
+	"kaas/kube/rules"
 	"kaas/logstore"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -73,14 +75,14 @@ type harnessOptions struct {
 	notServing bool // nobody fills the image
 	quotas     bool
 	level      *slog.LevelVar
-	policies   Policies
+	policies   policy.Set
 	quiet      bool // nothing is logged
 	remote     bool // the store counts as an API server
 	// refusedKey is a key that only the reconcilers refuse, as an operator with another configuration would.
 	refusedKey string
 }
 
-func (o harnessOptions) refusal(values map[string]string) error {
+func (o harnessOptions) refusal(_ meta.Object, values map[string]string) error {
 	if _, set := values[o.refusedKey]; set {
 		return fmt.Errorf("the operator refuses %s", o.refusedKey)
 	}
@@ -103,41 +105,29 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	}
 	h := &harness{t: t, images: &meta.Images{}, logs: &fakeLogs{logs: map[string]*logstore.Partition{}, dirs: cfg.LogDirs}, apis: map[int16]codec.API{}, user: codec.AnonymousPrincipal}
 	h.images.Store(meta.NewImage("c", cfg.NodeID, cfg.NodeID, []meta.BrokerInfo{{ID: cfg.NodeID}}, nil))
-	options := Options{Images: h.images, Config: cfg, Logs: h.logs, Logger: logger, Authorizer: o.authorizer, LogLevel: o.level, Policies: o.policies, RemoteStore: o.remote}
+	options := Options{Images: h.images, Config: cfg, Logs: h.logs, Logger: logger, Authorizer: o.authorizer, LogLevel: o.level, Policies: o.policies}
 	if o.dev {
 		h.store = kube.DevStore{}
-		options.DropTopic = func(_ context.Context, name string) error {
+		options.Backend = change.Dev{DropTopic: func(_ context.Context, name string) error {
 			if h.images.Load().Topic(name) == nil {
 				return meta.ErrNotFound
 			}
 			h.images.Store(h.images.Load().WithTopics(nil, []string{name}))
 			return nil
-		}
+		}}
 	} else {
+		facts := rules.Facts{Config: cfg, CheckValues: o.refusal}
 		files, err := filestore.Open(filestore.Options{Dir: t.TempDir(), Logger: logger, NoNotify: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		h.store = files
-		reconciler, err := kube.StartReconciler(t.Context(), kube.ReconcilerOptions{
-			Store: files, Logger: logger, DefaultPartitions: func() int32 { return cfg.NumPartitions },
-			ValidateChange: func(_ string, _, overrides map[string]string) error {
-				_, err := config.ParseTopic(cfg, overrides)
-				return cmp.Or(err, o.refusal(overrides))
-			},
-			InternalTopicsMayGrow: cfg.ControllerUnstableAllowInternalCoordinatorPartitionIncrease,
-		})
+		reconciler, err := kube.StartReconciler(t.Context(), kube.ReconcilerOptions{Store: files, Logger: logger, Facts: facts})
 		if err != nil {
 			t.Fatal(err)
 		}
 		brokerConfig, err := kube.StartBrokerConfig(t.Context(), kube.BrokerConfigOptions{
-			Store: files, Logger: logger, NodeID: cfg.NodeID,
-			Check: func(forBroker bool, values map[string]string) error {
-				if forBroker {
-					return cfg.CheckDynamic(config.ForBroker, values)
-				}
-				return cmp.Or(cfg.CheckDynamic(config.ForCluster, values), o.refusal(values))
-			},
+			Store: files, Logger: logger, NodeID: cfg.NodeID, Facts: facts,
 			Apply: func(cluster, broker map[string]string) {
 				if err := cfg.SetDynamic(cluster, broker); err != nil {
 					t.Error(err)
@@ -154,12 +144,9 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 				t.Error(err)
 			}
 		})
-		for kind, keys := range map[meta.Kind]*config.NamedKeys{meta.KindGroupConfig: config.GroupKeys, meta.KindClientMetrics: config.ClientMetricsKeys} {
+		for _, kind := range []meta.Kind{meta.KindGroupConfig, meta.KindClientMetrics} {
 			named, err := kube.StartConfigs(t.Context(), kube.ConfigOptions{
-				Kind: kind, Store: files, Logger: logger,
-				Check: func(_ string, values map[string]string) error {
-					return cmp.Or(keys.Check(cfg, values), o.refusal(values))
-				},
+				Kind: kind, Store: files, Logger: logger, Facts: facts,
 				Apply: func(configs meta.NamedConfigs) { h.images.SetConfigs(kind, configs) },
 			})
 			if err != nil {
@@ -168,7 +155,6 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 			t.Cleanup(named.Close)
 		}
 	}
-	options.Resources = h.store
 	if !o.dev {
 		directory := auth.DirectoryOptions{Store: h.store, Logger: logger}
 		if o.quotas {
@@ -188,8 +174,14 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 		t.Cleanup(users.Close)
 		options.Users = users
 	}
+	storage := change.Storage{Store: h.store}
 	if o.wrap != nil {
-		options.Resources = storetest.Plain(o.wrap(h.store))
+		storage.Store = storetest.Plain(o.wrap(h.store))
+	}
+	if o.remote {
+		options.Backend = change.Kubernetes{Storage: storage}
+	} else if !o.dev {
+		options.Backend = change.Files{Storage: storage, Dir: "/data/resources"}
 	}
 	h.admin = New(options)
 	t.Cleanup(func() {

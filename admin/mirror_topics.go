@@ -14,13 +14,8 @@ func (a *Admin) askForTopicID(principal string, topic *meta.KafkaTopic) {
 	if a.MirrorTopicID == nil {
 		return
 	}
-	id := a.MirrorTopicID(principal, topic.KafkaName())
-	switch {
-	case id.IsZero():
-	case a.RemoteStore: // only the operator writes the status there
-		topic.Metadata.Annotations = map[string]string{meta.TopicIDAnnotation: id.String()}
-	default:
-		topic.Status.TopicID, topic.Status.TopicName = id, topic.KafkaName()
+	if id := a.MirrorTopicID(principal, topic.KafkaName()); !id.IsZero() {
+		a.Backend.AskForID(topic, meta.KafkaTopicStatus{TopicID: id, TopicName: topic.KafkaName()})
 	}
 }
 

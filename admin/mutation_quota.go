@@ -3,6 +3,7 @@ package admin
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/admin/change"
 	"kaas/auth/quota"
 	"kaas/codec"
 )
@@ -24,10 +25,10 @@ type mutationQuota struct {
 }
 
 func newMutationQuota(r *codec.Request, strictVersion int16) *mutationQuota {
-	return &mutationQuota{connection: clientOf(r).Quota(), strict: r.Version >= strictVersion}
+	return &mutationQuota{connection: change.ClientOf(r).Quota(), strict: r.Version >= strictVersion}
 }
 
-func (m *mutationQuota) charge(partitions int) *failure {
+func (m *mutationQuota) charge(partitions int) error {
 	admitted := m.connection.AdmitMutations(partitions, m.strict)
 	m.throttled = m.throttled || !admitted || !m.strict
 	if !admitted {

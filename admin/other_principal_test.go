@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
@@ -44,11 +45,15 @@ func TestPasswordForACertificateUser(t *testing.T) {
 
 func TestNobodyIsAdvisedToReplaceAnotherPrincipal(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t, harnessOptions{})
+	h := newHarness(t, harnessOptions{overrides: []string{enforce}})
 	h.createCertificateUser("tls")
-	_, err := h.admin.findUser(t.Context(), "bob")
-	problem := h.admin.userFailure("bob", err, kerr.InvalidRequest)
-	if !strings.Contains(problem.message, "KafkaUser bob is the principal User:CN=bob") {
-		t.Error(problem.message)
+	request := kmsg.NewPtrCreateACLsRequest()
+	request.Creations = []kmsg.CreateACLsRequestCreation{{
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal: "User:bob", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
+	}}
+	message := *h.call(request, 3).(*kmsg.CreateACLsResponse).Results[0].ErrorMessage
+	if !strings.Contains(message, "KafkaUser bob is the principal User:CN=bob") {
+		t.Error(message)
 	}
 }

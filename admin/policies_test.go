@@ -12,7 +12,7 @@ import (
 	"kaas/meta"
 )
 
-func mustCompile(t *testing.T, kind policy.Kind, expression string) Policy {
+func mustCompile(t *testing.T, kind policy.Kind, expression string) *policy.Policy {
 	t.Helper()
 	p, err := policy.Compile(kind, expression)
 	if err != nil {
@@ -23,7 +23,7 @@ func mustCompile(t *testing.T, kind policy.Kind, expression string) Policy {
 
 func TestCreateTopicPolicy(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t, harnessOptions{policies: Policies{CreateTopic: mustCompile(t, policy.CreateTopic,
+	h := newHarness(t, harnessOptions{policies: policy.Set{policy.CreateTopic: mustCompile(t, policy.CreateTopic,
 		`partitions > 3 ? "At most 3 partitions." : "retention.ms" in configs && principal == "" ? "No." : topic.startsWith("x") && replicationFactor != 2 ? "x needs 2." : ""`)}})
 	for _, validateOnly := range []bool{true, false} {
 		for version := range int16(8) {
@@ -63,7 +63,7 @@ func TestCreateTopicPolicy(t *testing.T) {
 
 func TestAlterConfigPolicy(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t, harnessOptions{policies: Policies{AlterConfig: mustCompile(t, policy.AlterConfig,
+	h := newHarness(t, harnessOptions{policies: policy.Set{policy.AlterConfig: mustCompile(t, policy.AlterConfig,
 		`resourceType == "broker" ? (broker == "" && name == "" ? "Not for all." : "")
 		: resourceType in ["group", "client_metrics"] ? (name == "free" && topic == "" && broker == "" && effective.size() == 1 ? "" : resourceType + " " + name + " stays.")
 		: name != topic ? "Another name."
@@ -124,7 +124,7 @@ func TestDeleteTopicPolicy(t *testing.T) {
 	if document, err := os.ReadFile("../docs/policies.md"); err != nil || !strings.Contains(string(document), "delete.topic.policy="+protectedByLabel+"\n") {
 		t.Errorf("docs/policies.md says another one: %v", err)
 	}
-	h := newHarness(t, harnessOptions{policies: Policies{DeleteTopic: mustCompile(t, policy.DeleteTopic, protectedByLabel)}})
+	h := newHarness(t, harnessOptions{policies: policy.Set{policy.DeleteTopic: mustCompile(t, policy.DeleteTopic, protectedByLabel)}})
 	h.mustCreate("free", 1)
 	h.mustCreate("kept", 1)
 	label := func(value string) {

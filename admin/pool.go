@@ -117,6 +117,9 @@ func (p *Pool) leave() {
 	}
 }
 
+// Context ends when the pool closes.
+func (p *Pool) Context() context.Context { return p.ctx }
+
 // Park runs wait without the turn. Only inside a function that Submit runs.
 func (p *Pool) Park(wait func()) {
 	<-p.turns
@@ -124,9 +127,9 @@ func (p *Pool) Park(wait func()) {
 	wait()
 }
 
-// parkIfSlow runs work, and gives up the turn while work takes longer than patience. Only inside a
+// ParkIfSlow runs work, and gives up the turn while work takes longer than patience. Only inside a
 // function that Submit runs; work must not park.
-func (p *Pool) parkIfSlow(patience time.Duration, work func()) {
+func (p *Pool) ParkIfSlow(patience time.Duration, work func()) {
 	parked := make(chan struct{})
 	timer := time.AfterFunc(patience, func() {
 		<-p.turns

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kaas/auth/quota"
+	"kaas/admin/change"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube"
 	"kaas/meta"
@@ -40,13 +40,9 @@ func TestQuotasOfARequestAreOneBatchWithTheirStatus(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, harnessOptions{quotas: true})
 	store := &countedBatches{ResourceStore: h.store}
-	h.admin.Resources = store
+	h.admin.writer.Backend = change.Files{Storage: change.Storage{Store: store}}
 	reconciler, err := kube.StartConfigs(t.Context(), kube.ConfigOptions{
 		Kind: meta.KindQuota, Store: store, Logger: testLogger(t),
-		Check: func(name string, values map[string]string) error {
-			_, _, err := quota.ParseConfig(name, values)
-			return err
-		},
 		Apply: func(configs meta.NamedConfigs) {
 			if err := h.admin.Quotas.SetEntities(configs); err != nil {
 				t.Error(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/auth/quota"
 	"kaas/meta"
@@ -255,7 +256,7 @@ func TestQuotaPatchesAreRepeated(t *testing.T) {
 		return store
 	}})
 	h.mustCreateUser("alice", "")
-	for times, want := range map[int32]int16{3: 0, adminConflictRetries + 5: -1} {
+	for times, want := range map[int32]int16{3: 0, change.FileRetries + 5: -1} {
 		store.times.Store(times)
 		if got := h.alterQuotas(1, false, quotaChange("alice", map[string]float64{"request_percentage": float64(times)})); !equalCodes(got, want) {
 			t.Errorf("%d conflicts: %v, want %d", times, got, want)
@@ -370,16 +371,18 @@ func TestQuotaThatIsSetAndRemovedLeavesNoOverride(t *testing.T) {
 
 func TestEndingAnOverrideKeepsAnnotationsThatTheStoreHides(t *testing.T) {
 	t.Parallel()
-	user := &meta.KafkaUser{}
-	user.Metadata.ResourceVersion = "7"
-	user.Metadata.Annotations = map[string]string{
-		meta.QuotaOverrideAnnotation: auth.FormatQuotaOverride(map[string]float64{"producer_byte_rate": 5}),
+	store := &recordingStore{}
+	h := newHarness(t, harnessOptions{quotas: true, remote: true, wrap: func(inner meta.ResourceStore) meta.ResourceStore {
+		store.ResourceStore = inner
+		return store
+	}})
+	h.mustCreateUser("alice", "")
+	for _, rate := range []float64{5, math.NaN()} {
+		h.alterQuotas(1, false, quotaChange("alice", map[string]float64{"producer_byte_rate": rate}))
 	}
-	h := newHarness(t, harnessOptions{quotas: true, remote: true})
-	patch, err := h.admin.quotaPatch(user, map[string]*float64{"producer_byte_rate": nil})
-	const want = `{"metadata":{"annotations":{"kaas.io/quota-override":null},"resourceVersion":"7"}}`
-	if err != nil || string(patch) != want {
-		t.Errorf("got %s and %v, want %s", patch, err, want)
+	const want = `{"metadata":{"annotations":{"kaas.io/quota-override":null},"resourceVersion":`
+	if _, patches := store.taken(); len(patches) != 2 || !strings.HasPrefix(patches[1], want) {
+		t.Errorf("got %s, want %s", patches, want)
 	}
 }
 

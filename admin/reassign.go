@@ -18,8 +18,8 @@ import (
 // Target in the assignment log. The holder then hands the partition over.
 type inCluster struct{ *Admin }
 
-// hasLeaders looks at the leaders, because the image shows a partition before it is created.
-func (inCluster) hasLeaders(topic *meta.Topic, from int32) bool {
+// HasLeaders looks at the leaders, because the image shows a partition before it is created.
+func (inCluster) HasLeaders(topic *meta.Topic, from int32) bool {
 	return topic != nil && !slices.ContainsFunc(topic.Partitions[min(int(from), len(topic.Partitions)):], func(p meta.PartitionInfo) bool { return p.Leader < 0 })
 }
 
@@ -45,7 +45,7 @@ func (a inCluster) checkLogDir(key topicPartition, log *logstore.Partition, targ
 }
 
 func (a inCluster) move(r *codec.Request, timeoutMs int32, each func(mover)) *failure {
-	ctx, cancel := a.storeContext(r, timeoutMs)
+	ctx, cancel := a.writer.StoreContext(r, timeoutMs)
 	defer cancel()
 	return a.changeAssignment(ctx, func(c *assignment.Change) {
 		each(func(topic *meta.Topic, index int32, replicas []int32) *failure {
@@ -60,7 +60,7 @@ func (a inCluster) move(r *codec.Request, timeoutMs int32, each func(mover)) *fa
 // changeAssignment appends to the log. change may be called more than once.
 func (a inCluster) changeAssignment(ctx context.Context, change func(*assignment.Change)) *failure {
 	var err error
-	a.callStore(func() {
+	a.writer.CallStore(func() {
 		_, err = a.Cluster.Log.Update(ctx, func(c *assignment.Change) error { change(c); return nil })
 	})
 	return a.assignmentFailure(err)
@@ -148,7 +148,7 @@ func (a inCluster) placeManually(wait context.Context, r *codec.Request, timeout
 	if len(placements) == 0 {
 		return
 	}
-	ctx, cancel := a.storeContext(r, timeoutMs)
+	ctx, cancel := a.writer.StoreContext(r, timeoutMs)
 	defer cancel()
 	everyLeader := func(image *meta.Image, accept func(leader, want int32) bool) bool {
 		for _, m := range placements {
@@ -189,8 +189,8 @@ func (a inCluster) placeManually(wait context.Context, r *codec.Request, timeout
 	})
 }
 
-func (a inCluster) awaitRetired(ctx context.Context, topics map[meta.UUID]string) error {
-	for id := range topics {
+func (a inCluster) AwaitRetired(ctx context.Context, topics []meta.UUID) error {
+	for _, id := range topics {
 		for {
 			state := a.Cluster.Log.Current()
 			if topic := state.Topics[id]; topic == nil || topic.Phase != assignment.Active {

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/internal/testkit/testutil"
 	"kaas/meta"
 )
@@ -48,7 +48,7 @@ func TestManyConflictsAreRetried(t *testing.T) {
 	t.Parallel()
 	h, away := newRemoteHarness(t)
 	h.mustCreate("t", 1)
-	away.conflicts.Store(adminConflictRetries + 1)
+	away.conflicts.Store(change.FileRetries + 1)
 	if code, message := h.incremental(1, false, kmsg.ConfigResourceTypeTopic, "t", operation{"segment.ms", opSet, "700000"}); code != 0 || h.overrides("t")["segment.ms"] != "700000" {
 		t.Errorf("got %d %s and %v", code, message, h.overrides("t"))
 	}
@@ -114,19 +114,11 @@ func TestSilentAPIServer(t *testing.T) {
 	}
 }
 
-func TestStoreWait(t *testing.T) {
-	for timeoutMs, want := range map[int32]time.Duration{-1: 25 * time.Second, 0: 25 * time.Second, 1: 900 * time.Millisecond, 30_000: 27 * time.Second, 1 << 30: 108 * time.Second} {
-		if got := storeWait(timeoutMs); got != want {
-			t.Errorf("timeout %d ms: got %v, want %v", timeoutMs, got, want)
-		}
-	}
-}
-
 func TestManyTopicsInOneRequest(t *testing.T) {
 	t.Parallel()
 	h, _ := newRemoteHarness(t)
 	deletion := kmsg.NewPtrDeleteTopicsRequest()
-	for i := range adminStoreGets + 1 {
+	for i := range 20 {
 		deletion.TopicNames = append(deletion.TopicNames, fmt.Sprint("T", i))
 		h.mustCreate(deletion.TopicNames[i], 1)
 	}

@@ -16,13 +16,9 @@ import (
 	"kaas/auth"
 	"kaas/codec"
 	"kaas/internal/limits"
+	"kaas/kube/rules"
 	"kaas/meta"
-	"kaas/meta/config"
-	"kaas/registry"
 )
-
-// lastAppliedAnnotation is kubectl's copy of a whole manifest, with any password in it.
-const lastAppliedAnnotation = "kubectl.kubernetes.io/last-applied-configuration"
 
 // listResources serves extension.ListResources.
 func (a *Admin) listResources(r *codec.Request, question []byte) (any, *failure) {
@@ -34,12 +30,12 @@ func (a *Admin) listResources(r *codec.Request, question []byte) (any, *failure)
 		return nil, refusal
 	}
 	page := resourceapi.Page{Objects: []json.RawMessage{}}
-	if list.Kind == meta.KindSecret && a.RemoteStore { // brokers may not read them
+	if list.Kind == meta.KindSecret && a.Backend.InKubernetes() { // brokers may not read them
 		return page, nil
 	}
-	ctx, cancel := a.storeContext(r, noTimeout)
+	ctx, cancel := a.writer.StoreContext(r, 0)
 	defer cancel()
-	objects, err := a.listConfigs(ctx, list.Kind)
+	objects, err := a.writer.List(ctx, list.Kind)
 	if err != nil && !errors.Is(err, meta.ErrNotInstalled) {
 		return nil, a.asFailure(err)
 	}
@@ -94,49 +90,6 @@ func checkKind(kind meta.Kind) *failure {
 	return nil
 }
 
-// right is an operation on a resource of the ACLs.
-type right struct {
-	operation auth.Operation
-	resource  auth.ResourceType
-	name      string
-}
-
-func clusterRight(operation auth.Operation) right {
-	return right{operation, auth.ResourceCluster, auth.ClusterName}
-}
-
-func topicRight(operation auth.Operation, topic string) right {
-	return right{operation, auth.ResourceTopic, topic}
-}
-
-func subjectRight(operation auth.Operation, subject string) right {
-	resource, name := registry.ResourceOf(subject)
-	return right{operation, resource, name}
-}
-
-// rightsToSee are those of the Kafka requests that show what the resource says.
-func rightsToSee(object meta.Object) []right {
-	switch o := object.(type) {
-	case *meta.KafkaTopic:
-		return []right{topicRight(auth.OperationDescribe, o.ClaimedName()), topicRight(auth.OperationDescribeConfigs, o.ClaimedName())}
-	case *meta.KafkaUser, *meta.Secret:
-		return []right{clusterRight(auth.OperationDescribe)}
-	case *meta.KafkaSchema:
-		return []right{subjectRight(auth.OperationDescribe, o.KafkaName())}
-	case *meta.KafkaConfig:
-		if o.Kind == meta.KindGroupConfig {
-			return []right{{auth.OperationDescribeConfigs, auth.ResourceGroup, o.KafkaName()}}
-		}
-	}
-	return []right{clusterRight(auth.OperationDescribeConfigs)}
-}
-
-func (a *Admin) maySee(r *codec.Request, object meta.Object) bool {
-	return !slices.ContainsFunc(rightsToSee(object), func(needed right) bool {
-		return !a.visible(r, needed.operation, needed.resource, needed.name)
-	})
-}
-
 // shownTo returns the copy of a resource that a caller gets.
 func (a *Admin) shownTo(r *codec.Request, object meta.Object) meta.Object {
 	shown := withoutSecrets(object)
@@ -162,18 +115,18 @@ func manifestVersion(object meta.Object) string {
 // withoutSecrets also removes the passwords that a spec has by mistake.
 func withoutSecrets(object meta.Object) meta.Object {
 	object = object.Clone()
-	delete(object.Meta().Annotations, lastAppliedAnnotation)
+	delete(object.Meta().Annotations, rules.LastAppliedAnnotation)
 	switch o := object.(type) {
 	case *meta.Secret:
 		o.Data, o.StringData = nil, nil
 	case *meta.KafkaUser:
 		keepKnown(o.Spec.Authentication, meta.ManifestFields(meta.KindUser)["spec"]["authentication"])
-		delete(o.Spec.Authentication, scramField)
+		delete(o.Spec.Authentication, rules.ScramField)
 		delete(o.Metadata.Annotations, auth.RequestAnnotation)
 		o.Status.PasswordCheck = nil
 	case *meta.KafkaBrokerConfig:
-		maps.DeleteFunc(o.Spec.Config, func(key string, _ any) bool { return isSensitive(key) })
-		maps.DeleteFunc(o.Status.Config, func(key, _ string) bool { return isSensitive(key) })
+		maps.DeleteFunc(o.Spec.Config, func(key string, _ any) bool { return rules.IsSensitive(key) })
+		maps.DeleteFunc(o.Status.Config, func(key, _ string) bool { return rules.IsSensitive(key) })
 	}
 	return object
 }
@@ -188,11 +141,4 @@ func keepKnown(tree map[string]any, fields meta.FieldSet) {
 		}
 		keepKnown(mapping, inner)
 	}
-}
-
-func isSensitive(brokerKey string) bool {
-	if known := config.AnyBrokerKey(meta.DottedConfigKey(brokerKey)); known != nil {
-		return known.Sensitive()
-	}
-	return meta.IsCredentialKey(brokerKey)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/admin/policy"
 	"kaas/admin/resourceapi"
 	"kaas/auth"
@@ -172,10 +173,10 @@ func TestResourceRefusals(t *testing.T) {
 	t.Parallel()
 	const protects = `"protected" in labels ? "It is protected." : ""`
 	rights := &asked{}
-	h := newHarness(t, harnessOptions{authorizer: rights, overrides: []string{"delete.topic.policy=" + protects}, policies: Policies{
-		CreateTopic: mustCompile(t, policy.CreateTopic, `partitions > 9 ? "Too many." : ""`),
-		AlterConfig: mustCompile(t, policy.AlterConfig, `"retention.ms" in configs ? "No retention." : ""`),
-		DeleteTopic: mustCompile(t, policy.DeleteTopic, protects),
+	h := newHarness(t, harnessOptions{authorizer: rights, overrides: []string{"delete.topic.policy=" + protects}, policies: policy.Set{
+		policy.CreateTopic: mustCompile(t, policy.CreateTopic, `partitions > 9 ? "Too many." : ""`),
+		policy.AlterConfig: mustCompile(t, policy.AlterConfig, `"retention.ms" in configs ? "No retention." : ""`),
+		policy.DeleteTopic: mustCompile(t, policy.DeleteTopic, protects),
 	}})
 	h.mustApply(h.change(meta.KindTopic, "t", `, "labels": {"protected": "yes"}`, `"spec": {"partitions": 2}`))
 	h.mustApply(h.withSpec(meta.KindTopic, "offsets", `"topicName": "__consumer_offsets"`))
@@ -193,9 +194,9 @@ func TestResourceRefusals(t *testing.T) {
 	stale.ResourceVersion = "1"
 	for want, change := range map[string]resourceapi.Change{
 		"cannot be removed":     h.withSpec(meta.KindTopic, "t", `"partitions": 1`),
-		"non-positive":          h.withSpec(meta.KindTopic, "n", `"partitions": -1`),
+		"at least 1":          h.withSpec(meta.KindTopic, "n", `"partitions": -1`),
 		"retention.bytes":       h.withSpec(meta.KindTopic, "n", `"config": {"retention.bytes": "x"}`),
-		"already stands for":    h.withSpec(meta.KindTopic, "n", `"topicName": "t"`),
+		"belongs to the older":    h.withSpec(meta.KindTopic, "n", `"topicName": "t"`),
 		"unknown field":         h.withSpec(meta.KindTopic, "n", `"confg": {}`),
 		"correct the manifest":  h.withSpec(meta.KindTopic, "n", `"unresolved": ["x"]`),
 		"Too many.":             h.withSpec(meta.KindTopic, "n", `"partitions": 10`),
@@ -203,7 +204,7 @@ func TestResourceRefusals(t *testing.T) {
 		"It is protected.":      h.change(meta.KindTopic, "t", "", ""),
 		"no set has created":    h.change(meta.KindTopic, "plain", "", ""),
 		"cannot be pruned":      h.change(meta.KindTopic, "offsets", "", ""),
-		"can't be increased":    h.withSpec(meta.KindTopic, "offsets", `"topicName": "__consumer_offsets", "partitions": 5`),
+		"cannot grow":    h.withSpec(meta.KindTopic, "offsets", `"topicName": "__consumer_offsets", "partitions": 5`),
 		"since it was listed":   stale,
 		"is not valid":          h.withSpec(meta.KindTopic, "a/b", ""),
 		"unknown kind":          h.withSpec("Pod", "n", ""),
@@ -330,7 +331,7 @@ func TestManyResourcesAreBatchedAndPaged(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, harnessOptions{quiet: true})
 	store := &batchCounter{ResourceStore: h.store}
-	h.admin.Resources = store
+	h.admin.writer.Backend = change.Files{Storage: change.Storage{Store: store}}
 	const count = 1000
 	var creations, prunes []resourceapi.Change
 	for i := range count {
@@ -367,9 +368,9 @@ func TestAStatusIsNoConflict(t *testing.T) {
 	h := newHarness(t, harnessOptions{wrap: func(s meta.ResourceStore) meta.ResourceStore { store.ResourceStore = s; return store }})
 	h.mustApply(h.withSpec(meta.KindUser, "u", ""))
 	change := h.withSpec(meta.KindUser, "u", `"quotas": {"producerByteRate": 1000}`)
-	user, err := asResource[*meta.KafkaUser](h.store.Get(t.Context(), meta.KindUser, "u"))
+	user, err := h.store.Get(t.Context(), meta.KindUser, "u")
 	testutil.Must(t, err)
-	user.Status.ObservedGeneration = 1
+	user.(*meta.KafkaUser).Status.ObservedGeneration = 1
 	_, err = h.store.UpdateStatus(t.Context(), user)
 	testutil.Must(t, err)
 	store.conflicts.Store(2)

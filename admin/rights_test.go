@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kaas/auth"
+	"kaas/kube/rules"
 )
 
 // asked allows everything but what denied names, and remembers what it was asked.
@@ -109,7 +110,7 @@ func TestEachRequestAsksForItsRights(t *testing.T) {
 		{"ElectLeaders", call(kmsg.NewPtrElectLeadersRequest(), 2), "", "ALTER " + cluster},
 		{"AlterPartitionReassignments", call(kmsg.NewPtrAlterPartitionAssignmentsRequest(), 0), "", "ALTER " + cluster},
 		{"ListPartitionReassignments", call(kmsg.NewPtrListPartitionReassignmentsRequest(), 0), "", "DESCRIBE " + cluster},
-		{"DescribeQuorum", call(quorumRequest(clusterMetadataTopic), 2), "", "DESCRIBE " + cluster},
+		{"DescribeQuorum", call(quorumRequest(rules.MetadataTopicName), 2), "", "DESCRIBE " + cluster},
 		{"DescribeClientQuotas", call(kmsg.NewPtrDescribeClientQuotasRequest(), 1), "", "DESCRIBE_CONFIGS " + cluster},
 		{"AlterClientQuotas", func() { h.alterQuotas(1, true, quotaChange("alice", nil)) }, "", "ALTER_CONFIGS " + cluster},
 		{"DescribeUserScramCredentials", call(kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), 0), "", "DESCRIBE " + cluster},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/internal/limits"
 	"kaas/meta"
@@ -275,7 +276,7 @@ func TestConflictsAreRetried(t *testing.T) {
 	if code, message := h.incremental(1, false, kmsg.ConfigResourceTypeTopic, "t", operation{"segment.ms", opSet, "700000"}); code != 0 || h.overrides("t")["segment.ms"] != "700000" {
 		t.Errorf("%d %s", code, message)
 	}
-	away.conflicts.Store(adminConflictRetries + 1)
+	away.conflicts.Store(change.FileRetries + 1)
 	if code, _ := h.incremental(1, false, kmsg.ConfigResourceTypeTopic, "t", operation{"segment.ms", opSet, "800000"}); code != -1 {
 		t.Error(code)
 	}

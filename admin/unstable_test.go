@@ -32,7 +32,7 @@ func deleteTopicsV7(validateOnly bool, names ...string) []byte {
 
 func TestDeleteTopicsV7(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t, harnessOptions{policies: Policies{DeleteTopic: mustCompile(t, policy.DeleteTopic, `topic == "kept" ? "No." : ""`)}})
+	h := newHarness(t, harnessOptions{policies: policy.Set{policy.DeleteTopic: mustCompile(t, policy.DeleteTopic, `topic == "kept" ? "No." : ""`)}})
 	h.mustCreate("a", 1)
 	h.mustCreate("kept", 1)
 	call := func(body []byte) []kmsg.DeleteTopicsResponseTopic {

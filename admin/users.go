@@ -1,35 +1,17 @@
 package admin
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/codec"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
-
-// findUser reads the resource of a Kafka user name: the one that is in force, else
-// the one that an admin request would have made.
-func (a *Admin) findUser(ctx context.Context, user string) (*meta.KafkaUser, error) {
-	resource := meta.UserResourceName(user)
-	if account := a.Users.Account(user); account != nil {
-		resource = account.Resource
-	}
-	found, err := asResource[*meta.KafkaUser](a.Resources.Get(ctx, meta.KindUser, resource))
-	if err != nil || found.KafkaName() == user {
-		return found, err
-	}
-	taken := &otherPrincipalError{user: user, resource: found}
-	found, err = asResource[*meta.KafkaUser](a.Resources.Get(ctx, meta.KindUser, fallbackUserResource(user)))
-	if errors.Is(err, meta.ErrNotFound) || err == nil && found.KafkaName() != user {
-		return nil, taken
-	}
-	return found, err
-}
 
 // otherPrincipalError is meta.ErrNotFound for a user whose name is that of another principal's
 // resource. The usual advice to create that resource would replace the other user.
@@ -46,96 +28,52 @@ func (e *otherPrincipalError) Error() string {
 		auth.UserPrefix+e.user, e.resource.Metadata.Name, auth.UserPrefix+e.resource.KafkaName(), e.user)
 }
 
-// changeUser changes a user's resource by one write with the resourceVersion that was read, and
-// starts again after a conflict. The result is for awaitUsers.
+// userChange edits a copy of a KafkaUser in place. It may be called several times.
+type userChange func(*meta.KafkaUser) (changed bool, err error)
+
+// userEdit returns the edit of a user's resource.
 //
-// With admin.compatibility=kafka, change gets an empty user if there is none. That user is created
-// if change fills it; otherwise the result is nil. A user that the broker created is removed when
-// change leaves it empty. In the default mode a missing user is meta.ErrNotFound.
-func (a *Admin) changeUser(r *codec.Request, user string, change userChange) (stored *meta.KafkaUser, err error) {
-	ctx, cancel := a.storeContext(r, noTimeout)
-	defer cancel()
-	for attempts := 1; ; attempts++ {
-		a.callStore(func() { stored, err = a.tryUserChange(ctx, r, user, change) })
-		if !errors.Is(err, meta.ErrConflict) || !a.retryConflict(ctx, attempts) {
-			return stored, err
-		}
-	}
-}
-
-func (a *Admin) tryUserChange(ctx context.Context, r *codec.Request, user string, change userChange) (*meta.KafkaUser, error) {
+// With admin.compatibility=kafka, modify gets an empty user if there is none, which is created if
+// modify fills it. A user that the broker created is removed when modify leaves it empty. In the
+// default mode a missing user is meta.ErrNotFound.
+func (a *Admin) userEdit(name string, modify userChange) *change.Edit {
 	asKafka := a.Config.KafkaCompatibleAdmin()
-	resource, err := a.findUser(ctx, user)
-	if asKafka && errors.Is(err, meta.ErrNotFound) {
-		return a.createUser(ctx, user, change)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if changed, err := change(resource); err != nil || !changed {
-		return resource, err
-	}
-	if asKafka && a.removable(resource) {
-		if resource, err = a.removeUser(ctx, resource); err == nil {
-			a.Logger.Info("a request deleted a user", "user", user, "resource", resource.Metadata.Name, r.Caller())
+	edit := &change.Edit{Kind: meta.KindUser, Name: name}
+	edit.Apply = func(before meta.Object) (meta.Object, error) {
+		var user *meta.KafkaUser
+		switch {
+		case before != nil:
+			user = before.Clone().(*meta.KafkaUser)
+		case asKafka:
+			user = newUser(name, edit.Namesake != nil)
+		case edit.Namesake != nil:
+			return nil, &otherPrincipalError{user: name, resource: edit.Namesake}
+		default:
+			return nil, fmt.Errorf("KafkaUser of %s: %w", name, meta.ErrNotFound)
 		}
-	} else {
-		resource, err = asResource[*meta.KafkaUser](a.Resources.Update(ctx, resource))
+		switch changed, err := modify(user); {
+		case err != nil || !changed:
+			return before, err
+		case asKafka && a.removable(user):
+			return nil, nil
+		case before == nil:
+			return user, checkUserName(name)
+		}
+		return user, nil
 	}
-	if asKafka && errors.Is(err, meta.ErrNotFound) { // another request removed it since the read
-		return nil, fmt.Errorf("KafkaUser of %s: %w", user, meta.ErrConflict)
-	}
-	return resource, err
+	return edit
 }
 
-// rewriteUser reads a user's resource and writes it, and does it again when somebody
-// else was faster. It returns what is stored then.
-func (a *Admin) rewriteUser(r *codec.Request, user string, write func(context.Context, *meta.KafkaUser) (meta.Object, error)) (stored *meta.KafkaUser, err error) {
-	ctx, cancel := a.storeContext(r, noTimeout)
-	defer cancel()
-	for attempts := 1; ; attempts++ {
-		a.callStore(func() {
-			if stored, err = a.findUser(ctx, user); err == nil {
-				stored, err = asResource[*meta.KafkaUser](write(ctx, stored))
-			}
-		})
-		if !errors.Is(err, meta.ErrConflict) || !a.retryConflict(ctx, attempts) {
-			return stored, err
-		}
-	}
-}
-
-// awaitUsers waits until the users are in force, at most a moment: a change that
-// is stored is accepted, however slow the rest is.
-func (a *Admin) awaitUsers(r *codec.Request, changed []*meta.KafkaUser) {
-	if len(changed) == 0 {
-		return
-	}
-	a.awaitChange(r, storedChange{await: func(ctx context.Context) error {
-		for _, user := range changed {
-			if user == nil {
-				continue
-			}
-			if err := a.Users.Await(ctx, user); err != nil {
-				return err
-			}
-		}
-		return nil
-	}})
+// write carries out the edits of a request that has no timeout.
+func (a *Admin) write(r *codec.Request, edits ...*change.Edit) {
+	a.writer.Write(r, change.Options{Source: rules.Request}, edits...)
 }
 
 // withoutResource says what to write for a user that admin requests can't make.
 func (a *Admin) withoutResource(user string) string {
-	where := ""
-	if a.ResourcesDir != "" {
-		where = ", for example as a file below " + a.ResourcesDir
-	}
-	labels := ""
-	if a.RemoteStore {
-		where = ", for example with kubectl apply in the broker's namespace"
-		if cluster := a.Config.KubernetesClusterName; cluster != "" {
-			labels = fmt.Sprintf(", labels: {kaas.io/cluster: %q}", cluster)
-		}
+	where, labels := a.Backend.HowToCreate(), ""
+	if cluster := a.Config.KubernetesClusterName; cluster != "" && a.Backend.InKubernetes() {
+		labels = fmt.Sprintf(", labels: {kaas.io/cluster: %q}", cluster)
 	}
 	resource, spec := meta.UserResourceName(user), "{}"
 	if resource != user {
@@ -159,7 +97,7 @@ func (a *Admin) userFailure(user string, err error, notFound *kerr.Error) *failu
 		return fail(notFound, "%s", other)
 	case errors.Is(err, meta.ErrNotFound):
 		return fail(notFound, "%s", a.withoutResource(user))
-	case errors.Is(err, meta.ErrConflict) && !a.RemoteStore:
+	case errors.Is(err, meta.ErrConflict) && !a.Backend.Transient(err):
 		return fail(kerr.UnknownServerError, "the KafkaUser of %s keeps being modified concurrently: %s", user, err)
 	}
 	return a.asFailure(err)

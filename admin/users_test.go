@@ -380,7 +380,6 @@ func TestScramCredentials(t *testing.T) {
 func TestUserWithoutAResource(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, harnessOptions{overrides: []string{enforce}})
-	h.admin.ResourcesDir = "/data/resources"
 	for user, manifest := range map[string]string{
 		"carol":   "{apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: carol}, spec: {}}",
 		`CN=x"y"`: "{apiVersion: kaas.io/v1alpha1, kind: KafkaUser, metadata: {name: " + meta.UserResourceName(`CN=x"y"`) + `}, spec: {userName: "CN=x\"y\""}}`,

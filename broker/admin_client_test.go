@@ -1,6 +1,6 @@
 package broker
 
-import "kaas/admin"
+import "kaas/admin/change"
 
 // The broker cannot import admin, so the compiler checks this here.
-var _ admin.Client = (*connection)(nil)
+var _ change.Client = (*connection)(nil)

@@ -63,8 +63,8 @@ func (r *Reconciler) admit(topic *meta.KafkaTopic) {
 	if r.topics[resource] != nil || len(r.byName[topic.KafkaName()]) > 0 {
 		return // it exists, or was deleted a moment ago and the watch is behind
 	}
-	inForce, err := r.acceptWithID(topic, meta.KafkaTopicStatus{})
-	if err != nil {
+	inForce, because := r.accept(topic, meta.KafkaTopicStatus{})
+	if because != nil {
 		return
 	}
 	inForce.Conditions = ready("True", "Reconciled", "")

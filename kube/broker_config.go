@@ -2,11 +2,11 @@ package kube
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
 
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -18,9 +18,7 @@ type BrokerConfigOptions struct {
 	// AllBrokers also gives a status to the resources for other brokers than NodeID. The operator
 	// sets it, because brokers in Kubernetes write no status.
 	AllBrokers bool
-	// Check refuses values that can't be set while the broker runs; forBroker: they
-	// are for this broker, else for all.
-	Check func(forBroker bool, values map[string]string) error
+	Facts      rules.Facts
 	// Apply puts both layers in force; it is called before StartBrokerConfig returns
 	// and after each change, never concurrently.
 	Apply func(cluster, broker map[string]string)
@@ -40,7 +38,7 @@ type BrokerConfigReconciler struct {
 
 // StartBrokerConfig returns when what is in force has been applied once.
 func StartBrokerConfig(ctx context.Context, o BrokerConfigOptions) (*BrokerConfigReconciler, error) {
-	r := &BrokerConfigReconciler{options: o, configResources: newConfigResources[*meta.KafkaBrokerConfig](o.Store, o.Logger)}
+	r := &BrokerConfigReconciler{options: o, configResources: newConfigResources[*meta.KafkaBrokerConfig](o.Store, o.Logger, o.Facts)}
 	var err error
 	r.follower, err = startFollower(ctx, o.Store, o.Logger, meta.KindBrokerConfig, r)
 	return r, err
@@ -60,18 +58,12 @@ func (r *BrokerConfigReconciler) reconcile(ctx context.Context) (again bool) {
 	for i, id := range r.brokerIDs() {
 		holder := meta.BrokerConfigFor(all, id)
 		for _, object := range all {
-			c := object.(*meta.KafkaBrokerConfig)
-			switch {
-			case !c.For(id):
-			case c == holder:
-				statuses[c.Metadata.Name] = r.desired(c, func(values map[string]string) error { return r.options.Check(id != nil, values) })
-				if i < len(layers) {
-					layers[i] = statuses[c.Metadata.Name].Config
-				}
-			default:
-				statuses[c.Metadata.Name] = r.conflict(c, "BrokerConfigConflict",
-					fmt.Sprintf("the older KafkaBrokerConfig %s applies to the same brokers; merge the two", holder.Metadata.Name))
+			if c := object.(*meta.KafkaBrokerConfig); c.For(id) {
+				statuses[c.Metadata.Name] = r.desired(c, holder)
 			}
+		}
+		if holder != nil && i < len(layers) {
+			layers[i] = statuses[holder.Metadata.Name].Config
 		}
 	}
 	if !r.started || !maps.Equal(layers[0], r.applied[0]) || !maps.Equal(layers[1], r.applied[1]) {

@@ -2,7 +2,6 @@ package kube_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -30,14 +29,6 @@ func startBrokerConfig(t *testing.T, store meta.ResourceStore) (*appliedConfig, 
 	applied := &appliedConfig{}
 	r, err := kube.StartBrokerConfig(t.Context(), kube.BrokerConfigOptions{
 		Store: store, Logger: testLogger(t), NodeID: 3,
-		Check: func(_ bool, values map[string]string) error {
-			for key := range values {
-				if strings.HasPrefix(key, "bad") {
-					return errors.New("read only: " + key)
-				}
-			}
-			return nil
-		},
 		Apply: func(cluster, broker map[string]string) {
 			applied.mu.Lock()
 			defer applied.mu.Unlock()
@@ -58,7 +49,7 @@ func TestBrokerConfigWholeLife(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "all.yaml"), brokerConfigManifest("all", "  config: {logRetentionMs: 5}\n"))
-	write(t, filepath.Join(dir, "other.yaml"), brokerConfigManifest("other", "  brokerId: 4\n  config: {x.y: 5}\n"))
+	write(t, filepath.Join(dir, "other.yaml"), brokerConfigManifest("other", "  brokerId: 4\n  config: {log.cleaner.threads: 5}\n"))
 	s := openStore(t, dir)
 	applied, r := startBrokerConfig(t, s)
 	expect := func(want string) {
@@ -80,40 +71,40 @@ func TestBrokerConfigWholeLife(t *testing.T) {
 	expect("map[log.retention.ms:5] map[]")
 	id := int32(3)
 	own := meta.NewKafkaBrokerConfig(&id)
-	own.Spec.Config = map[string]any{"a.b": "1"}
+	own.Spec.Config = map[string]any{"log.cleaner.threads": "1"}
 	if _, err := s.Create(t.Context(), own); err != nil {
 		t.Fatal(err)
 	}
-	expect("map[log.retention.ms:5] map[a.b:1]")
+	expect("map[log.retention.ms:5] map[log.cleaner.threads:1]")
 	// Refused whole; what was in force stays, over a restart, too.
-	if _, err := s.Patch(t.Context(), meta.KindBrokerConfig, "broker-3", []byte(`{"spec":{"config":{"bad.key":"1","a.b":"2"}}}`)); err != nil {
+	if _, err := s.Patch(t.Context(), meta.KindBrokerConfig, "broker-3", []byte(`{"spec":{"config":{"bad.key":"1","log.cleaner.threads":"2"}}}`)); err != nil {
 		t.Fatal(err)
 	}
 	reason("broker-3", "InvalidConfig")
-	expect("map[log.retention.ms:5] map[a.b:1]")
+	expect("map[log.retention.ms:5] map[log.cleaner.threads:1]")
 	r.Close()
 	applied, r = startBrokerConfig(t, s)
-	if got := applied.load(); got != "map[log.retention.ms:5] map[a.b:1]" {
+	if got := applied.load(); got != "map[log.retention.ms:5] map[log.cleaner.threads:1]" {
 		t.Error(got)
 	}
 	if _, err := s.Patch(t.Context(), meta.KindBrokerConfig, "broker-3", []byte(`{"spec":{"config":{"bad.key":null}}}`)); err != nil {
 		t.Fatal(err)
 	}
-	expect("map[log.retention.ms:5] map[a.b:2]")
+	expect("map[log.retention.ms:5] map[log.cleaner.threads:2]")
 	// A second one for the same brokers is harmless and says so.
 	second := meta.NewKafkaBrokerConfig(nil)
-	second.Metadata.Name, second.Spec.Config = "second", map[string]any{"c.d": "1"}
+	second.Metadata.Name, second.Spec.Config = "second", map[string]any{"num.io.threads": "1"}
 	if _, err := s.Create(t.Context(), second); err != nil {
 		t.Fatal(err)
 	}
 	reason("second", "BrokerConfigConflict")
-	if got := applied.load(); got != "map[log.retention.ms:5] map[a.b:2]" {
+	if got := applied.load(); got != "map[log.retention.ms:5] map[log.cleaner.threads:2]" {
 		t.Error(got)
 	}
 	if err := s.Delete(t.Context(), meta.KindBrokerConfig, "all", ""); err != nil {
 		t.Fatal(err)
 	}
-	expect("map[c.d:1] map[a.b:2]")
+	expect("map[num.io.threads:1] map[log.cleaner.threads:2]")
 	reason("second", "Reconciled")
 	r.Close()
 }
@@ -121,27 +112,21 @@ func TestBrokerConfigWholeLife(t *testing.T) {
 func TestBrokerConfigOfAllBrokers(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	for name, id := range map[string]string{"own": "3", "four": "4", "four-again": "4", "five": "5"} {
-		write(t, filepath.Join(dir, name+".yaml"), strings.Replace(brokerConfigManifest(name, "  brokerId: "+id+"\n  config: {x.y: "+id+"}\n"),
+	for name, id := range map[string]string{"own": "3", "four": "4", "four-again": "4", "five": "-5"} {
+		write(t, filepath.Join(dir, name+".yaml"), strings.Replace(brokerConfigManifest(name, "  brokerId: "+id+"\n  config: {log.cleaner.threads: "+id+"}\n"),
 			"metadata:\n", "metadata:\n  creationTimestamp: 2026-01-01T00:00:00Z\n", 1))
 	}
 	s := openStore(t, dir)
 	var applied string
 	r, err := kube.StartBrokerConfig(t.Context(), kube.BrokerConfigOptions{
 		Store: s, Logger: testLogger(t), NodeID: 3, AllBrokers: true,
-		Check: func(forBroker bool, values map[string]string) error {
-			if !forBroker || values["x.y"] == "5" {
-				return errors.New("refused")
-			}
-			return nil
-		},
 		Apply: func(cluster, broker map[string]string) { applied = fmt.Sprint(cluster, broker) },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.Close()
-	if applied != "map[] map[x.y:3]" {
+	if applied != "map[] map[log.cleaner.threads:3]" {
 		t.Errorf("applied %s", applied)
 	}
 	for name, want := range map[string]string{"own": "Reconciled", "four": "Reconciled", "four-again": "BrokerConfigConflict", "five": "InvalidConfig"} {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
@@ -21,7 +22,7 @@ func servedBytes(topic *meta.KafkaTopic) int64 {
 }
 
 // checkBrokerShare refuses partitions for which the brokers of a cluster have no memory.
-func (r *Reconciler) checkBrokerShare(topic *meta.KafkaTopic, partitions int32) error {
+func (r *Reconciler) checkBrokerShare(topic *meta.KafkaTopic, partitions int32) *refusal {
 	if r.options.BrokerShareBytes == nil || meta.IsInternalTopicName(topic.KafkaName()) {
 		return nil
 	}
@@ -33,7 +34,7 @@ func (r *Reconciler) checkBrokerShare(topic *meta.KafkaTopic, partitions int32) 
 		r.refusedAtBytes = shareBytes
 	}
 	message := fmt.Sprintf("spec.partitions is %d, but %v", partitions, capacity.Refusal())
-	return &refusal{reasonTooManyPartitions, message}
+	return &refusal{rules.ReasonTooManyPartitions, message}
 }
 
 func (r *Reconciler) pollBrokerShare(ctx context.Context) {

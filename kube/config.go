@@ -2,10 +2,10 @@ package kube
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -14,8 +14,7 @@ type ConfigOptions struct {
 	Kind   meta.Kind // KindGroupConfig, KindClientMetrics or KindQuota
 	Store  meta.ResourceStore
 	Logger *slog.Logger
-	// Check refuses values; the error names key, value and what is allowed.
-	Check func(name string, values map[string]string) error
+	Facts  rules.Facts
 	// Apply puts all in force; it is called before StartConfigs returns and after each
 	// change, never concurrently. It owns its argument.
 	Apply func(meta.NamedConfigs)
@@ -38,7 +37,7 @@ type ConfigReconciler struct {
 
 // StartConfigs returns when what is in force has been applied once.
 func StartConfigs(ctx context.Context, o ConfigOptions) (*ConfigReconciler, error) {
-	r := &ConfigReconciler{options: o, configResources: newConfigResources[*meta.KafkaConfig](o.Store, o.Logger)}
+	r := &ConfigReconciler{options: o, configResources: newConfigResources[*meta.KafkaConfig](o.Store, o.Logger, o.Facts)}
 	r.byName, r.dirty, r.inForce = map[string][]string{}, map[string]bool{}, meta.NamedConfigs{}
 	var err error
 	r.follower, err = startFollower(ctx, o.Store, o.Logger, o.Kind, r)
@@ -111,12 +110,7 @@ func (r *ConfigReconciler) decide(name string, statuses map[string]meta.ConfigSt
 		return nil
 	}
 	for _, resource := range r.byName[name] {
-		if c := r.objects[resource]; c != holder {
-			statuses[resource] = r.conflict(c, "ConfigConflict",
-				fmt.Sprintf("the older %s %s applies to the same name; merge the two", c.Kind, holder.Metadata.Name))
-		}
+		statuses[resource] = r.desired(r.objects[resource], holder)
 	}
-	status := r.desired(holder, func(values map[string]string) error { return r.options.Check(name, values) })
-	statuses[holder.Metadata.Name] = status
-	return status.Config
+	return statuses[holder.Metadata.Name].Config
 }

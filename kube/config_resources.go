@@ -8,22 +8,16 @@ import (
 	"slices"
 	"time"
 
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
-// configResource is a resource that holds configuration.
-type configResource interface {
-	meta.Object
-	ConfigValues() (map[string]string, error)
-	ConfigStatus() *meta.ConfigStatus
-	Unresolved() []string
-}
-
 // configResources is what the reconcilers of configuration share: the resources that
 // they know and how a status comes about and is written. Owner: the follower's goroutine.
-type configResources[T configResource] struct {
+type configResources[T rules.ConfigResource] struct {
 	store  meta.ResourceStore
 	logger *slog.Logger
+	facts  rules.Facts
 
 	objects map[string]T // by resource name
 	// accepted is the last config that was taken, by uid. Status has it too, but only
@@ -32,8 +26,8 @@ type configResources[T configResource] struct {
 	again    bool // a status could not be written
 }
 
-func newConfigResources[T configResource](store meta.ResourceStore, logger *slog.Logger) configResources[T] {
-	return configResources[T]{store: store, logger: logger, accepted: make(map[string]map[string]string)}
+func newConfigResources[T rules.ConfigResource](store meta.ResourceStore, logger *slog.Logger, facts rules.Facts) configResources[T] {
+	return configResources[T]{store: store, logger: logger, facts: facts, accepted: make(map[string]map[string]string)}
 }
 
 func (r *configResources[T]) forget() { r.objects = make(map[string]T) }
@@ -58,37 +52,32 @@ func (r *configResources[T]) forgetAccepted() {
 	maps.DeleteFunc(r.accepted, func(uid string, _ map[string]string) bool { return !uids[uid] })
 }
 
-// desired is the status of a resource that is in force. Its config is taken whole or not
-// at all: while a spec is refused, what was in force before stays.
-func (r *configResources[T]) desired(c T, check func(values map[string]string) error) meta.ConfigStatus {
-	values, err := c.ConfigValues()
-	if err == nil {
-		err = check(values)
+// desired is the status of a resource, of which holder is the one that counts for its name. Its
+// config is taken whole or not at all: while a spec is refused, what was in force before stays.
+func (r *configResources[T]) desired(c, holder T) meta.ConfigStatus {
+	facts, uid := r.facts, c.Meta().UID
+	if c.Meta().Name != holder.Meta().Name {
+		facts.Holder = heldBy(holder)
 	}
-	if unresolved := c.Unresolved(); err != nil || len(unresolved) > 0 {
-		before, known := r.accepted[c.Meta().UID]
-		if !known {
-			before = c.ConfigStatus().Config
-		}
-		if len(unresolved) == 0 {
-			return meta.ConfigStatus{Config: maps.Clone(before), Conditions: ready("False", "InvalidConfig", err.Error())}
-		}
-		forBroker := c.ResourceKind() == meta.KindBrokerConfig
-		if forBroker {
-			before = withoutDeletion(before, true)
-			r.accepted[c.Meta().UID] = before
-		}
-		return meta.ConfigStatus{Config: maps.Clone(before), Conditions: ready("False", meta.ReasonUnresolved, unresolvedMessage(unresolved, forBroker))}
+	accepted, broken := rules.Decide(facts, rules.Change{After: c})
+	if broken == nil {
+		status := meta.AcceptedConfigStatus(accepted.Config)
+		r.accepted[uid] = status.Config
+		return status
 	}
-	status := meta.AcceptedConfigStatus(values)
-	r.accepted[c.Meta().UID] = status.Config
-	return status
-}
-
-// conflict is the status of a resource that an older one keeps from being in force.
-func (r *configResources[T]) conflict(c T, reason, message string) meta.ConfigStatus {
-	delete(r.accepted, c.Meta().UID)
-	return meta.ConfigStatus{Conditions: ready("False", reason, message)}
+	before, known := r.accepted[uid]
+	if !known {
+		before = c.ConfigStatus().Config
+	}
+	switch {
+	case facts.Holder != nil:
+		before = nil
+		delete(r.accepted, uid)
+	case broken.Rule == rules.Unresolved && c.ResourceKind() == meta.KindBrokerConfig:
+		before = withoutDeletion(before, true)
+		r.accepted[uid] = before
+	}
+	return meta.ConfigStatus{Config: maps.Clone(before), Conditions: refusalFor(broken).conditions()}
 }
 
 // write stores statuses, by resource name, that differ from those that stand there.

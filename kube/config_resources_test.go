@@ -31,29 +31,30 @@ func (s *editBefore) UpdateStatus(ctx context.Context, object meta.Object) (meta
 // its own status could not be written any more.
 func TestRefusedEditBeforeTheStatus(t *testing.T) {
 	t.Parallel()
-	const patch = `{"spec":{"config":{"bad.key":"1","a.b":"2"}}}`
+	const brokerKey, groupKey = "log.cleaner.threads", "streams.num.standby.replicas"
 	id := int32(3)
 	broker := meta.NewKafkaBrokerConfig(&id)
-	broker.Spec.Config = map[string]any{"a.b": "1"}
+	broker.Spec.Config = map[string]any{brokerKey: "1"}
 	group := meta.NewKafkaConfig(meta.KindGroupConfig, "g")
-	group.Spec.Config = map[string]any{"a.b": "1"}
+	group.Spec.Config = map[string]any{groupKey: "1"}
 	for _, test := range []struct {
-		name   string
-		object meta.Object
-		start  func(*testing.T, meta.ResourceStore) (func() string, func())
-		want   string
+		name, key string
+		object    meta.Object
+		start     func(*testing.T, meta.ResourceStore) (func() string, func())
+		want      string
 	}{
-		{"broker", broker, func(t *testing.T, s meta.ResourceStore) (func() string, func()) {
+		{"broker", brokerKey, broker, func(t *testing.T, s meta.ResourceStore) (func() string, func()) {
 			applied, r := startBrokerConfig(t, s)
 			return applied.load, r.Close
-		}, "map[] map[a.b:1]"},
-		{"group", group, func(t *testing.T, s meta.ResourceStore) (func() string, func()) {
+		}, "map[] map[" + brokerKey + ":1]"},
+		{"group", groupKey, group, func(t *testing.T, s meta.ResourceStore) (func() string, func()) {
 			applied, r := startConfigs(t, s)
 			return applied.load, r.Close
-		}, "map[g:map[a.b:1]]"},
+		}, "map[g:map[" + groupKey + ":1]]"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
+			patch := `{"spec":{"config":{"bad.key":"1","` + test.key + `":"2"}}}`
 			s := &editBefore{ResourceStore: openStore(t, t.TempDir()), patch: patch, t: t}
 			load, stop := test.start(t, storetest.Plain(s))
 			created, err := s.Create(t.Context(), test.object)
@@ -71,8 +72,8 @@ func TestRefusedEditBeforeTheStatus(t *testing.T) {
 				ready := meta.FindCondition(status().Conditions, meta.ConditionReady)
 				return ready != nil && ready.Reason == "InvalidConfig"
 			})
-			if got := status().Config["a.b"]; got != "1" {
-				t.Errorf("status says a.b=%q", got)
+			if got := status().Config[test.key]; got != "1" {
+				t.Errorf("status says %s=%q", test.key, got)
 			}
 			if got := load(); got != test.want {
 				t.Errorf("in force: %s", got)

@@ -2,16 +2,15 @@ package kube_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"kaas/internal/testkit/testutil"
 	"kaas/kube"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -20,14 +19,6 @@ func startConfigs(t *testing.T, store meta.ResourceStore) (*appliedConfig, *kube
 	applied := &appliedConfig{}
 	r, err := kube.StartConfigs(t.Context(), kube.ConfigOptions{
 		Kind: meta.KindGroupConfig, Store: store, Logger: testLogger(t),
-		Check: func(_ string, values map[string]string) error {
-			for key := range values {
-				if strings.HasPrefix(key, "bad") {
-					return errors.New("Unknown group config name: " + key)
-				}
-			}
-			return nil
-		},
 		Apply: func(configs meta.NamedConfigs) {
 			applied.mu.Lock()
 			defer applied.mu.Unlock()
@@ -48,7 +39,7 @@ func TestNamedConfigWholeLife(t *testing.T) {
 	manifest := func(kind, name, spec string) string {
 		return "apiVersion: kaas.io/v1alpha1\nkind: " + kind + "\nmetadata:\n  name: " + name + "\nspec:\n" + spec
 	}
-	write(t, filepath.Join(dir, "g.yaml"), manifest("KafkaGroupConfig", "plain", "  name: A/b\n  config: {consumerSessionTimeoutMs: 5}\n"))
+	write(t, filepath.Join(dir, "g.yaml"), manifest("KafkaGroupConfig", "plain", "  name: A/b\n  config: {consumerSessionTimeoutMs: 50000}\n"))
 	write(t, filepath.Join(dir, "m.yaml"), manifest("KafkaClientMetrics", "plain", "  config: {interval.ms: 5}\n"))
 	s := openStore(t, dir)
 	applied, r := startConfigs(t, s)
@@ -68,42 +59,42 @@ func TestNamedConfigWholeLife(t *testing.T) {
 			return ready != nil && ready.Reason == want && c.Status.ObservedGeneration == c.Metadata.Generation
 		})
 	}
-	expect("map[A/b:map[consumer.session.timeout.ms:5]]")
+	expect("map[A/b:map[consumer.session.timeout.ms:50000]]")
 	reason("plain", "Reconciled")
 	// Refused whole; what was in force stays, over a restart, too.
-	if _, err := s.Patch(t.Context(), meta.KindGroupConfig, "plain", []byte(`{"spec":{"config":{"bad.key":"1","consumerSessionTimeoutMs":6}}}`)); err != nil {
+	if _, err := s.Patch(t.Context(), meta.KindGroupConfig, "plain", []byte(`{"spec":{"config":{"bad.key":"1","consumerSessionTimeoutMs":60000}}}`)); err != nil {
 		t.Fatal(err)
 	}
 	reason("plain", "InvalidConfig")
-	expect("map[A/b:map[consumer.session.timeout.ms:5]]")
+	expect("map[A/b:map[consumer.session.timeout.ms:50000]]")
 	r.Close()
 	applied, r = startConfigs(t, s)
 	defer func() { r.Close() }()
-	if got := applied.load(); got != "map[A/b:map[consumer.session.timeout.ms:5]]" {
+	if got := applied.load(); got != "map[A/b:map[consumer.session.timeout.ms:50000]]" {
 		t.Error(got)
 	}
 	if _, err := s.Patch(t.Context(), meta.KindGroupConfig, "plain", []byte(`{"spec":{"config":{"bad.key":null}}}`)); err != nil {
 		t.Fatal(err)
 	}
-	expect("map[A/b:map[consumer.session.timeout.ms:6]]")
+	expect("map[A/b:map[consumer.session.timeout.ms:60000]]")
 	// A second one of the same group is harmless and says so.
 	second := meta.NewKafkaConfig(meta.KindGroupConfig, "A/b")
-	second.Spec.Config = map[string]any{"c.d": "1"}
+	second.Spec.Config = map[string]any{"consumer.heartbeat.interval.ms": "6000"}
 	if _, err := s.Create(t.Context(), second); err != nil {
 		t.Fatal(err)
 	}
 	reason(second.Metadata.Name, "ConfigConflict")
-	expect("map[A/b:map[consumer.session.timeout.ms:6]]")
+	expect("map[A/b:map[consumer.session.timeout.ms:60000]]")
 	if err := s.Delete(t.Context(), meta.KindGroupConfig, "plain", ""); err != nil {
 		t.Fatal(err)
 	}
-	expect("map[A/b:map[c.d:1]]")
+	expect("map[A/b:map[consumer.heartbeat.interval.ms:6000]]")
 	reason(second.Metadata.Name, "Reconciled")
 	// By hand, with nothing set: it has no effect and is no mistake.
 	write(t, filepath.Join(dir, "e.yaml"), manifest("KafkaGroupConfig", "empty", "  config: {}\n"))
 	look(s, time.Minute)
 	reason("empty", "Reconciled")
-	expect("map[A/b:map[c.d:1]]")
+	expect("map[A/b:map[consumer.heartbeat.interval.ms:6000]]")
 }
 
 func TestOneMoreConfigIsCheckedAlone(t *testing.T) {
@@ -111,7 +102,7 @@ func TestOneMoreConfigIsCheckedAlone(t *testing.T) {
 	s := openStore(t, testutil.MemoryDir(t))
 	create := func(name string) {
 		config := meta.NewKafkaConfig(meta.KindQuota, name)
-		config.Spec.Config = map[string]any{"a": "1"}
+		config.Spec.Config = map[string]any{"producer_byte_rate": "1"}
 		_, err := s.Create(t.Context(), config)
 		testutil.Must(t, err)
 	}
@@ -119,7 +110,7 @@ func TestOneMoreConfigIsCheckedAlone(t *testing.T) {
 	var checks, inForce atomic.Int64
 	r, err := kube.StartConfigs(t.Context(), kube.ConfigOptions{
 		Kind: meta.KindQuota, Store: s, Logger: testLogger(t),
-		Check: func(string, map[string]string) error { checks.Add(1); return nil },
+		Facts: rules.Facts{CheckValues: func(meta.Object, map[string]string) error { checks.Add(1); return nil }},
 		Apply: func(configs meta.NamedConfigs) { inForce.Store(int64(len(configs))) },
 	})
 	testutil.Must(t, err)

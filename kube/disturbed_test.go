@@ -298,15 +298,7 @@ func disturbedTopics() *disturbedScript {
 }
 
 func startDisturbedUsers(store meta.ResourceStore, keys *kube.SecretKeys) *kube.UserReconciler {
-	o := kube.UserOptions{Store: store, Keys: keys, Logger: slog.New(slog.DiscardHandler),
-		Check: func(user *meta.KafkaUser) error {
-			if user.Spec.Quotas["bad"] != nil {
-				return errors.New("spec.quotas is bad")
-			}
-			return nil
-		},
-		CheckOverride: func(*meta.KafkaUser) error { return nil }}
-	return kube.StartUsers(o)
+	return kube.StartUsers(kube.UserOptions{Store: store, Keys: keys, Logger: slog.New(slog.DiscardHandler)})
 }
 
 func scramUser(name string, password map[string]any) *meta.KafkaUser {

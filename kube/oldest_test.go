@@ -233,16 +233,16 @@ func TestLaterIsNotOlder(t *testing.T) {
 func startAll(t *testing.T, s meta.ResourceStore) {
 	t.Helper()
 	startReconciler(t, s, nil)
-	users := kube.StartUsers(kube.UserOptions{Store: s, Logger: testLogger(t), Check: func(*meta.KafkaUser) error { return nil }, CheckOverride: func(*meta.KafkaUser) error { return nil }})
+	users := kube.StartUsers(kube.UserOptions{Store: s, Logger: testLogger(t)})
 	t.Cleanup(users.Close)
 	groups, err := kube.StartConfigs(t.Context(), kube.ConfigOptions{Kind: meta.KindGroupConfig, Store: s, Logger: testLogger(t),
-		Check: func(string, map[string]string) error { return nil }, Apply: func(meta.NamedConfigs) {}})
+		Apply: func(meta.NamedConfigs) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(groups.Close)
 	brokers, err := kube.StartBrokerConfig(t.Context(), kube.BrokerConfigOptions{Store: s, Logger: testLogger(t),
-		Check: func(bool, map[string]string) error { return nil }, Apply: func(_, _ map[string]string) {}})
+		Apply: func(_, _ map[string]string) {}})
 	if err != nil {
 		t.Fatal(err)
 	}

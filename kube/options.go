@@ -3,6 +3,7 @@ package kube
 import (
 	"log/slog"
 
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
@@ -11,17 +12,12 @@ import (
 type ReconcilerOptions struct {
 	Store  meta.ResourceStore
 	Logger *slog.Logger
-	// DefaultPartitions is num.partitions, for resources that name no count.
-	DefaultPartitions func() int32
-	// MaxPartitions bounds the sum over all topics; 0: no bound.
-	MaxPartitions func() int32
-	// Capacity bounds them by the broker's memory. It is nil in the operator.
+	// Facts are those of the rules. The reconciler adds its topics.
+	Facts rules.Facts
+	// Capacity bounds the partitions by the broker's memory. It is nil in the operator.
 	Capacity *capacity.Ledger
 	// BrokerShareBytes is set in the operator instead. It returns a broker's memory for resources.
 	BrokerShareBytes func() int64
-	// ValidateChange refuses overrides that the broker cannot honour. The error names the key, the
-	// value and what is allowed. inForce is nil for a new topic. ValidateChange may be nil.
-	ValidateChange func(topic string, inForce, next map[string]string) error
 	// ExistingTopicID tells the id of data that lies on disk for a Kafka topic
 	// name. It is asked for topics whose status has
 	// lost its id, so that an id is never rotated under data. If it is nil, the
@@ -33,8 +29,4 @@ type ReconcilerOptions struct {
 	// ExistingPartitions returns how many partitions of a topic are on disk, or 0 if that is not
 	// known. It may be nil.
 	ExistingPartitions func(topic string, id meta.UUID) int32
-	// Reserved is ReconcilerHooks.Reserved.
-	Reserved func(meta.Object) error
-	// InternalTopicsMayGrow is controller.unstable.allow.internal.coordinator.partition.increase.
-	InternalTopicsMayGrow bool
 }

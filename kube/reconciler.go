@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kaas/internal/limits"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/watch"
 )
@@ -30,7 +31,7 @@ type Reconciler struct {
 
 	topics      map[string]*meta.KafkaTopic // by resource name
 	byName      map[string][]string         // Kafka name → resource names that claim it
-	byFolded    map[string][]string         // foldName of the Kafka name → the same
+	byFolded    map[string][]string         // FoldName of the Kafka name → the same
 	byID        map[meta.UUID][]string      // topic id → resource names that hold it
 	partitions  int64                       // sum of PartitionCount over topics
 	servedBytes int64                       // sum of servedBytes over topics
@@ -59,9 +60,6 @@ type statusWrite struct {
 // StartReconciler returns after the first full pass: from then on every topic
 // that is to be served has its id in status.
 func StartReconciler(ctx context.Context, o ReconcilerOptions) (*Reconciler, error) {
-	if o.DefaultPartitions == nil {
-		o.DefaultPartitions = func() int32 { return 1 }
-	}
 	r := &Reconciler{options: o, logger: o.Logger, retry: make(map[string]bool), firstPass: true}
 	r.loop = watch.New(watch.Options{
 		Store: o.Store, Kinds: []meta.Kind{meta.KindTopic}, Logger: o.Logger,
@@ -176,7 +174,7 @@ func (r *Reconciler) insert(topic *meta.KafkaTopic) []string {
 	r.servedBytes += servedBytes(topic)
 	r.partitions += int64(topic.Status.PartitionCount)
 	r.byName[name] = append(r.byName[name], resource)
-	r.byFolded[foldName(name)] = append(r.byFolded[foldName(name)], resource)
+	r.byFolded[rules.FoldName(name)] = append(r.byFolded[rules.FoldName(name)], resource)
 	touched := []string{name}
 	if !id.IsZero() {
 		r.byID[id] = append(r.byID[id], resource)
@@ -193,7 +191,7 @@ func (r *Reconciler) remove(topic *meta.KafkaTopic) []string {
 	r.partitions -= int64(topic.Status.PartitionCount)
 	touched := []string{name}
 	dropFrom(r.byName, name, resource)
-	touched = append(touched, r.namesOf(dropFrom(r.byFolded, foldName(name), resource))...)
+	touched = append(touched, r.namesOf(dropFrom(r.byFolded, rules.FoldName(name), resource))...)
 	if !id.IsZero() {
 		touched = append(touched, r.namesOf(dropFrom(r.byID, id, resource))...)
 	}
@@ -238,8 +236,7 @@ func (r *Reconciler) reconcileName(name string) {
 		if i == 0 {
 			status = r.desired(topic)
 		} else {
-			status = refused(topic, meta.KafkaTopicStatus{}, "TopicNameConflict",
-				fmt.Sprintf("topic %s belongs to the older KafkaTopic %s; give this one another spec.topicName or remove it", name, topics[0].Metadata.Name))
+			status = r.conflict(topic, topics[0])
 		}
 		r.write(name, topic, status)
 	}
@@ -299,7 +296,7 @@ func competeForID(a, b *meta.KafkaTopic) bool {
 // flush takes it back when it can't be stored.
 func (r *Reconciler) write(name string, topic *meta.KafkaTopic, status meta.KafkaTopicStatus) {
 	r.stamp(topic, &status)
-	if condition := meta.FindCondition(status.Conditions, meta.ConditionReady); condition != nil && condition.Reason == reasonTooManyPartitions {
+	if condition := meta.FindCondition(status.Conditions, meta.ConditionReady); condition != nil && condition.Reason == rules.ReasonTooManyPartitions {
 		r.crowded[name] = true
 	} else {
 		delete(r.crowded, name)

@@ -203,7 +203,7 @@ func TestRefusedSpecsAreLogged(t *testing.T) {
 		awaitReason(t, s, "a", "InvalidConfig")
 		r.Close()
 	}
-	if strings.Count(log.String(), "unknown topic config name: bad") != 2 {
+	if strings.Count(log.String(), "Unknown topic config name: bad") != 2 {
 		t.Errorf("%s", log.String())
 	}
 	if _, err := s.Patch(t.Context(), meta.KindTopic, "a", []byte(`{"spec":{"config":null}}`)); err != nil {

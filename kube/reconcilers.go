@@ -2,13 +2,10 @@ package kube
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"strings"
 
 	"kaas/auth"
-	"kaas/auth/quota"
-	"kaas/internal/limits"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/capacity"
 	"kaas/meta/config"
@@ -41,8 +38,8 @@ type ReconcilerHooks struct {
 }
 
 // Reconcilers starts the reconcilers of all kinds. They need neither a broker nor a log store, so
-// the operator and kaas validate run the same ones as a broker. Only one set may run on a resource
-// store. Once they run, they keep the dynamic values of Config up to date.
+// the operator runs the same ones as a broker. Only one set may run on a resource store.
+// Once they run, they keep the dynamic values of Config up to date.
 type Reconcilers struct {
 	Store  meta.ResourceStore
 	Config *config.Broker
@@ -50,9 +47,6 @@ type Reconcilers struct {
 	Hooks  ReconcilerHooks
 	// AllBrokers reconciles the KafkaBrokerConfigs of every broker id.
 	AllBrokers bool
-	// UnknownBroker says that the configuration is not the brokers', which may have tiering,
-	// a schema registry and an authorizer.
-	UnknownBroker bool
 	// Passwords, if set, keeps the users' keys outside the resource store.
 	Passwords UserPasswords
 	// Keys, if set, gets them otherwise.
@@ -83,32 +77,22 @@ func (r *Reconcilers) StartTopicsAndConfigs(ctx context.Context) error {
 	if err := r.startBrokerConfig(ctx); err != nil {
 		return err
 	}
-	if err := r.startNamedConfigs(ctx, meta.KindGroupConfig, config.GroupKeys); err != nil {
+	if err := r.startNamedConfigs(ctx, meta.KindGroupConfig); err != nil {
 		return err
 	}
-	return r.startNamedConfigs(ctx, meta.KindClientMetrics, config.ClientMetricsKeys)
+	return r.startNamedConfigs(ctx, meta.KindClientMetrics)
+}
+
+func (r *Reconcilers) facts() rules.Facts {
+	return rules.Facts{Config: r.Config, Reserved: r.Hooks.Reserved}
 }
 
 func (r *Reconcilers) startTopics(ctx context.Context) error {
 	reconciler, err := StartReconciler(ctx, ReconcilerOptions{
-		Store: r.Store, Logger: r.Logger,
-		DefaultPartitions: func() int32 { return r.Config.NumPartitions },
-		MaxPartitions:     func() int32 { return limits.MaxPartitionsPerBroker },
-		Capacity:          r.Hooks.Capacity,
-		BrokerShareBytes:  r.Hooks.BrokerShareBytes,
-		ValidateChange: func(topic string, inForce, next map[string]string) error {
-			tiered := strings.EqualFold(next["remote.storage.enable"], "true")
-			if r.UnknownBroker && (tiered || config.AsksForSchemaValidation(next)) {
-				return config.CheckTopic(nil, topic, inForce, next)
-			}
-			return config.CheckTopic(r.Config, topic, inForce, next)
-		},
-		Reserved:        r.Hooks.Reserved,
-		ExistingTopicID: r.Hooks.ExistingTopicID,
-		Accepted:        r.Hooks.PartitionsAccepted,
-
-		ExistingPartitions:    r.Hooks.ExistingPartitions,
-		InternalTopicsMayGrow: r.Config.ControllerUnstableAllowInternalCoordinatorPartitionIncrease,
+		Store: r.Store, Logger: r.Logger, Facts: r.facts(),
+		Capacity: r.Hooks.Capacity, BrokerShareBytes: r.Hooks.BrokerShareBytes,
+		ExistingTopicID: r.Hooks.ExistingTopicID, ExistingPartitions: r.Hooks.ExistingPartitions,
+		Accepted: r.Hooks.PartitionsAccepted,
 	})
 	if err != nil {
 		return err
@@ -118,19 +102,15 @@ func (r *Reconcilers) startTopics(ctx context.Context) error {
 }
 
 func (r *Reconcilers) startBrokerConfig(ctx context.Context) error {
+	facts := r.facts()
+	facts.CheckValues = func(resource meta.Object, values map[string]string) error {
+		if r.Hooks.CheckBrokerConfig == nil || rules.LayerOf(resource) != config.ForBroker {
+			return nil
+		}
+		return r.Hooks.CheckBrokerConfig(values)
+	}
 	reconciler, err := StartBrokerConfig(ctx, BrokerConfigOptions{
-		Store: r.Store, Logger: r.Logger, NodeID: r.Config.NodeID, AllBrokers: r.AllBrokers,
-		Check: func(forBroker bool, values map[string]string) error {
-			layer := config.ForCluster
-			if forBroker {
-				layer = config.ForBroker
-			}
-			err := r.Config.CheckDynamic(layer, values)
-			if err == nil && forBroker && r.Hooks.CheckBrokerConfig != nil {
-				return r.Hooks.CheckBrokerConfig(values)
-			}
-			return err
-		},
+		Store: r.Store, Logger: r.Logger, NodeID: r.Config.NodeID, AllBrokers: r.AllBrokers, Facts: facts,
 		Apply: func(cluster, broker map[string]string) {
 			if err := r.Config.SetDynamic(cluster, broker); err != nil {
 				r.Logger.Warn("part of the dynamic broker configuration cannot be applied", slog.Any("error", err))
@@ -147,16 +127,21 @@ func (r *Reconcilers) startBrokerConfig(ctx context.Context) error {
 	return nil
 }
 
-func (r *Reconcilers) startNamedConfigs(ctx context.Context, kind meta.Kind, keys *config.NamedKeys) error {
-	reconciler, err := StartConfigs(ctx, ConfigOptions{
-		Kind: kind, Store: r.Store, Logger: r.Logger,
-		Check: func(_ string, values map[string]string) error { return keys.Check(r.Config, values) },
-		Apply: func(configs meta.NamedConfigs) {
-			if r.Hooks.NamedConfigsChanged != nil {
-				r.Hooks.NamedConfigsChanged(kind, configs)
-			}
-		},
+func (r *Reconcilers) startNamedConfigs(ctx context.Context, kind meta.Kind) error {
+	return r.startConfigs(ctx, kind, func(configs meta.NamedConfigs) {
+		if r.Hooks.NamedConfigsChanged != nil {
+			r.Hooks.NamedConfigsChanged(kind, configs)
+		}
 	})
+}
+
+// StartQuotas reconciles the KafkaQuota resources and passes what is in force to apply.
+func (r *Reconcilers) StartQuotas(ctx context.Context, apply func(meta.NamedConfigs)) error {
+	return r.startConfigs(ctx, meta.KindQuota, apply)
+}
+
+func (r *Reconcilers) startConfigs(ctx context.Context, kind meta.Kind, apply func(meta.NamedConfigs)) error {
+	reconciler, err := StartConfigs(ctx, ConfigOptions{Kind: kind, Store: r.Store, Logger: r.Logger, Facts: r.facts(), Apply: apply})
 	if err != nil {
 		return err
 	}
@@ -166,64 +151,7 @@ func (r *Reconcilers) startNamedConfigs(ctx context.Context, kind meta.Kind, key
 
 // StartUsers does not wait for a first pass, because checking passwords is slow by design.
 func (r *Reconcilers) StartUsers() {
-	checks := &userChecks{inForce: r.UserInForce}
-	options := UserOptions{
-		Store: r.Store, Logger: r.Logger, Keys: r.Keys, Passwords: r.Passwords, Reserved: r.Hooks.Reserved,
-		Check:         checks.spec,
-		FirstList:     func(objects []meta.Object) { checks.stored = auth.NewStoredHosts(objects) },
-		CheckHosts:    checks.hosts,
-		CheckOverride: func(user *meta.KafkaUser) error { _, err := auth.ParseQuotaOverride(user); return err },
-	}
-	if !r.UnknownBroker && !r.Config.EnforcesACLs() {
-		options.CheckEnforced = checks.unenforced
-	}
-	r.Started(meta.KindUser, StartUsers(options).Close)
-}
-
-// userChecks judges specs on the goroutine of a UserReconciler. The checks of one user follow each
-// other, so they share the parsed ACLs.
-type userChecks struct {
-	stored  *auth.StoredHosts
-	inForce func(name string) *auth.User // may be nil
-	last    *auth.User
-}
-
-func (c *userChecks) spec(resource *meta.KafkaUser) (err error) {
-	if c.inForce != nil {
-		c.last = c.inForce(resource.KafkaName())
-	}
-	c.last, err = c.stored.Parse(resource, c.last)
-	return err
-}
-
-func (c *userChecks) unenforced(resource *meta.KafkaUser) error {
-	user, err := auth.ParseEdited(resource, c.last)
-	if err != nil {
-		return err
-	}
-	return user.WithoutAuthorizer()
-}
-
-func (c *userChecks) hosts(resource *meta.KafkaUser) (malformed bool, problem error) {
-	user, err := auth.ParseEdited(resource, c.last)
-	if err == nil {
-		err = user.CheckHosts()
-	}
-	return errors.Is(err, auth.ErrMalformedSubnet), err
-}
-
-// StartQuotas reconciles the KafkaQuota resources and passes what is in force to apply.
-func (r *Reconcilers) StartQuotas(ctx context.Context, apply func(meta.NamedConfigs)) error {
-	reconciler, err := StartConfigs(ctx, ConfigOptions{
-		Kind: meta.KindQuota, Store: r.Store, Logger: r.Logger, Apply: apply,
-		Check: func(name string, values map[string]string) error {
-			_, _, err := quota.ParseConfig(name, values)
-			return err
-		},
-	})
-	if err != nil {
-		return err
-	}
-	r.Started(meta.KindQuota, reconciler.Close)
-	return nil
+	r.Started(meta.KindUser, StartUsers(UserOptions{
+		Store: r.Store, Logger: r.Logger, Facts: r.facts(), Keys: r.Keys, Passwords: r.Passwords, InForce: r.UserInForce,
+	}).Close)
 }

@@ -9,6 +9,7 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/parallel"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -55,9 +56,9 @@ func (k *SecretKeys) Load(ctx context.Context) {
 	}
 	parallel.NewLoop(func(i int) {
 		user := users[i].(*meta.KafkaUser)
-		name, _, _ := PasswordSecret(user)
+		name, _, _ := rules.PasswordSecret(user)
 		_, err := auth.ParseSpecKeys(user)
-		if ctx.Err() != nil || user.Status.Secret != name && (err != nil || !hasPassword(user)) {
+		if ctx.Err() != nil || user.Status.Secret != name && (err != nil || !rules.HasPassword(user)) {
 			return
 		}
 		// The reconciler repeats and reports what fails.
@@ -71,7 +72,7 @@ func (k *SecretKeys) Load(ctx context.Context) {
 
 // passwordOf returns the password that the store has for a user, or "".
 func (k *SecretKeys) passwordOf(ctx context.Context, user *meta.KafkaUser) string {
-	name, key, _ := PasswordSecret(user)
+	name, key, _ := rules.PasswordSecret(user)
 	secret, err := k.store.Get(ctx, meta.KindSecret, name)
 	if err != nil {
 		return ""
@@ -100,7 +101,7 @@ func (k *SecretKeys) Record(uid string) *auth.KeyRecord { return k.get(uid).reco
 // Expected implements auth.DerivedKeys. Marked keys also wait for a Secret that is missing, because
 // only its record tells whether an edit has revoked them.
 func (k *SecretKeys) Expected(user *meta.KafkaUser) bool {
-	_, _, explicit := PasswordSecret(user)
+	_, _, explicit := rules.PasswordSecret(user)
 	if explicit && user.Metadata.Annotations[auth.RequestAnnotation] != "" {
 		return true
 	}

@@ -1,47 +1,50 @@
 package kube
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/capacity"
 )
 
-// The rules of a topic: what status says for a spec. Nothing here writes.
+// This file gives a topic's status for its spec. Package rules decides; what has an effect is here:
+// new topic ids, and claims of memory.
 
 // ready is the Ready condition; transition time and generation are stamped later.
 func ready(status, reason, message string) []meta.Condition {
 	return []meta.Condition{{Type: meta.ConditionReady, Status: status, Reason: reason, Message: message}}
 }
 
-// refused keeps what is in force and says why the spec is not.
-func refused(_ *meta.KafkaTopic, inForce meta.KafkaTopicStatus, reason, message string) meta.KafkaTopicStatus {
-	inForce.Conditions = ready("False", reason, message)
-	return inForce
-}
-
-const reasonTooManyPartitions = "TooManyPartitions"
-
 // refusal is a reason for Ready=False.
 type refusal struct{ reason, message string }
 
 func (r *refusal) Error() string { return r.reason + ": " + r.message }
 
-const reasonNameReserved = "NameReserved"
+func (r *refusal) conditions() []meta.Condition { return ready("False", r.reason, r.message) }
 
-// checkReserved applies ReconcilerHooks.Reserved to a resource that does not have its name yet.
-func checkReserved(reserved func(meta.Object) error, object meta.Object) *refusal {
-	if reserved == nil {
+// refusalFor words a broken rule. It returns nil for nil.
+func refusalFor(broken *rules.Refusal) *refusal {
+	if broken == nil {
 		return nil
 	}
-	if err := reserved(object); err != nil {
-		return &refusal{reasonNameReserved, err.Error()}
-	}
-	return nil
+	return &refusal{broken.Reason(), broken.Error()}
+}
+
+// heldBy is the fact that another resource has the name in Kafka. holder may be nil.
+func heldBy(holder meta.Object) func(rules.Change) meta.Object {
+	return func(rules.Change) meta.Object { return holder }
+}
+
+// conflict is the status of a resource whose Kafka name belongs to another.
+func (r *Reconciler) conflict(topic, holder *meta.KafkaTopic) meta.KafkaTopicStatus {
+	claimant := *topic
+	claimant.Spec.TopicName = topic.ClaimedName()
+	_, broken := rules.Decide(rules.Facts{Holder: heldBy(holder)}, rules.Change{After: &claimant})
+	return meta.KafkaTopicStatus{Conditions: refusalFor(broken).conditions()}
 }
 
 // desired is the status of the resource that has its Kafka name. A spec that is
@@ -50,31 +53,28 @@ func (r *Reconciler) desired(topic *meta.KafkaTopic) meta.KafkaTopicStatus {
 	inForce := meta.KafkaTopicStatus{}
 	if r.holdsTopic(topic) {
 		inForce = meta.KafkaTopicStatus{
-			TopicID: topic.Status.TopicID, TopicName: topic.Status.TopicName,
+			TopicID: topic.Status.TopicID, TopicName: topic.ClaimedName(),
 			PartitionCount: topic.Status.PartitionCount, Config: maps.Clone(topic.Status.Config), Storage: topic.Status.Storage,
 		}
-		if inForce.TopicName == "" {
-			inForce.TopicName = topic.KafkaName()
+	}
+	next, because := r.accept(topic, inForce)
+	if because == nil {
+		next.Conditions = r.servingCondition(topic, &next)
+		return next
+	}
+	if because.reason == meta.ReasonUnresolved {
+		if inForce.PartitionCount == 0 { // a new topic is created from what could be read: its data may be there
+			readable := *topic
+			readable.Spec.Unresolved = nil
+			var other *refusal
+			if next, other = r.accept(&readable, inForce); other != nil {
+				next.Conditions = other.conditions()
+				return next
+			}
 		}
-	}
-	next, err := inForce, error(nil)
-	unresolved := len(topic.Spec.Unresolved) > 0
-	if !unresolved || inForce.PartitionCount == 0 {
-		// A new topic is created from what could be read: its data may be there already.
-		next, err = r.acceptWithID(topic, inForce)
-	}
-	if err != nil {
-		var because *refusal
-		if !errors.As(err, &because) {
-			because = &refusal{"Refused", err.Error()}
-		}
-		return refused(topic, inForce, because.reason, because.message)
-	}
-	if unresolved {
 		next.Config = withoutDeletion(next.Config, false)
-		return refused(topic, next, meta.ReasonUnresolved, unresolvedMessage(topic.Spec.Unresolved, true))
 	}
-	next.Conditions = r.servingCondition(topic, &next)
+	next.Conditions = because.conditions()
 	return next
 }
 
@@ -89,82 +89,79 @@ func (r *Reconciler) servingCondition(topic *meta.KafkaTopic, status *meta.Kafka
 	return ready("True", "Reconciled", "")
 }
 
-// acceptWithID is accept for a resource that may ask for a topic id by annotation. A topic that gets
+// requestedID returns the other id that a resource asks for by annotation, or zero. A topic that gets
 // another id is another topic: the broker moves the records of the old id to the trash.
-func (r *Reconciler) acceptWithID(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatus) (meta.KafkaTopicStatus, error) {
+func (r *Reconciler) requestedID(topic *meta.KafkaTopic, has meta.UUID) (meta.UUID, *refusal) {
 	text := topic.Metadata.Annotations[meta.TopicIDAnnotation]
-	if text == "" || r.options.ExistingTopicID != nil { // a reconciler that sees the volume needs no annotation
-		return r.accept(topic, inForce, meta.ZeroUUID)
+	// A reconciler that sees the volume needs no annotation.
+	if text == "" || r.options.ExistingTopicID != nil || len(topic.Spec.Unresolved) > 0 {
+		return meta.ZeroUUID, nil
 	}
 	id, err := meta.ParseUUID(text)
 	if err != nil || id.IsZero() || id == (meta.UUID{15: 1}) || id.String() != text {
-		return inForce, &refusal{"InvalidTopicID", fmt.Sprintf("the annotation %s must be a topic id as kaas trash list shows it, got %.40q", meta.TopicIDAnnotation, text)}
+		return id, &refusal{"InvalidTopicID", fmt.Sprintf("the annotation %s must be a topic id as kaas trash list shows it, got %.40q", meta.TopicIDAnnotation, text)}
 	}
-	if id == inForce.TopicID {
-		return r.accept(topic, inForce, meta.ZeroUUID)
+	if id == has {
+		return meta.ZeroUUID, nil
 	}
 	for _, other := range r.byID[id] {
 		if competeForID(topic, r.topics[other]) {
 			r.retry[topic.ClaimedName()] = true // no event of this name tells that the id is free
-			return inForce, &refusal{"TopicIDConflict", fmt.Sprintf("the annotation %s asks for the id of KafkaTopic %s; remove the annotation", meta.TopicIDAnnotation, other)}
+			return id, &refusal{"TopicIDConflict", fmt.Sprintf("the annotation %s asks for the id of KafkaTopic %s; remove the annotation", meta.TopicIDAnnotation, other)}
 		}
 	}
-	return r.accept(topic, inForce, id)
+	return id, nil
 }
 
-// accept returns what is in force with this spec, or a refusal. newID is zero unless the topic is to
-// get that id.
-func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatus, newID meta.UUID) (meta.KafkaTopicStatus, error) {
-	name := topic.KafkaName()
-	isNew := inForce.TopicID.IsZero()
-	if !isNew && name != inForce.TopicName {
-		return inForce, &refusal{"TopicNameImmutable", fmt.Sprintf("spec.topicName says %s, but the topic was created as %s and can't be renamed", name, inForce.TopicName)}
+// decide asks the rules whether a spec may follow what is in force.
+func (r *Reconciler) decide(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatus, getsID bool) (rules.Accepted, *refusal) {
+	before, after := *topic, *topic
+	before.Status = inForce
+	index := topicIndex{r, r.partitions}
+	if getsID && inForce.PartitionCount > 0 { // its partitions are those of the other id
+		after.Spec.Partitions = cmp.Or(after.Spec.Partitions, &inForce.PartitionCount)
+		before.Status.PartitionCount = 0
+		index.partitions -= int64(inForce.PartitionCount)
 	}
-	if isNew {
-		if err := meta.ValidateTopicName(name); err != nil {
-			return inForce, &refusal{"InvalidTopicName", err.Error()}
-		}
-		if because := checkReserved(r.options.Reserved, topic); because != nil {
-			return inForce, because
-		}
-		if other := r.collision(name); other != "" {
-			return inForce, &refusal{"TopicNameCollision", fmt.Sprintf("topic %s collides with %s: names that differ only in '.' and '_' cannot coexist", name, other)}
-		}
+	facts := r.options.Facts
+	facts.Topics = index
+	accepted, broken := rules.Decide(facts, rules.Change{Before: &before, After: &after})
+	return accepted, refusalFor(broken)
+}
+
+// accept returns what is in force with this spec, or inForce and a refusal.
+func (r *Reconciler) accept(topic *meta.KafkaTopic, inForce meta.KafkaTopicStatus) (meta.KafkaTopicStatus, *refusal) {
+	newID, because := r.requestedID(topic, inForce.TopicID)
+	if because != nil {
+		return inForce, because
 	}
-	overrides, err := topic.ConfigOverrides()
-	if err == nil && r.options.ValidateChange != nil {
-		err = r.options.ValidateChange(name, inForce.Config, overrides)
+	name, isNew, getsID := topic.KafkaName(), inForce.TopicID.IsZero(), !newID.IsZero()
+	accepted, because := r.decide(topic, inForce, getsID)
+	grows := because == nil && accepted.Partitions > inForce.PartitionCount
+	if grows && !getsID { // a topic that is given an id has its data on the brokers' volume already
+		because = r.checkBrokerShare(topic, accepted.Partitions)
 	}
-	if err != nil {
-		return inForce, &refusal{"InvalidConfig", err.Error()}
+	if grows && because == nil {
+		because = r.claimMemory(topic, accepted.Partitions)
 	}
-	if err := topic.Spec.Storage.Validate(); err != nil {
-		return inForce, &refusal{"InvalidStorage", err.Error()}
+	if because != nil {
+		return inForce, because
 	}
-	count, err := r.partitionCount(topic, inForce.PartitionCount, !newID.IsZero())
-	if err != nil {
-		return inForce, err
-	}
-	fixedCount := meta.IsInternalTopicName(name) && !r.options.InternalTopicsMayGrow
-	if !isNew && newID.IsZero() && count > inForce.PartitionCount {
-		if fixedCount && inForce.PartitionCount > 0 {
-			return inForce, &refusal{"InvalidPartitionCount", fmt.Sprintf("spec.partitions is %d, but the internal topic %s cannot grow: "+
-				"its existing keys would map to other partitions; set it back to %d", count, name, inForce.PartitionCount)}
-		}
+	if grows && !isNew && !getsID {
 		r.accepted(inForce.TopicID, inForce.PartitionCount)
 	}
-	inForce.TopicName, inForce.PartitionCount, inForce.Config = name, count, overrides
+	inForce.TopicName, inForce.PartitionCount, inForce.Config = name, accepted.Partitions, accepted.Config
 	inForce.Storage.Volumes = slices.Clone(topic.Spec.Storage.Volumes)
-	if len(overrides) == 0 {
+	if len(accepted.Config) == 0 {
 		inForce.Config = nil
 	}
-	if !newID.IsZero() {
+	if getsID {
 		inForce.TopicID = newID
 	} else if isNew {
 		inForce.TopicID = r.mint(name, topic.Metadata.UID)
 		if r.options.ExistingPartitions != nil { // the next pass refuses a spec that differs
 			onDisk := r.options.ExistingPartitions(name, inForce.TopicID)
-			if onDisk > count || onDisk > 0 && fixedCount {
+			if onDisk > accepted.Partitions || onDisk > 0 && r.options.Facts.FixedPartitions(name) != nil {
 				inForce.PartitionCount = onDisk
 			}
 		}
@@ -200,11 +197,21 @@ func (r *Reconciler) accepted(id meta.UUID, from int32) {
 	}
 }
 
-// collision returns the name of a topic in force that name collides with.
-func (r *Reconciler) collision(name string) string {
+// topicIndex implements rules.TopicIndex.
+type topicIndex struct {
+	*Reconciler
+	partitions int64
+}
+
+// Has is never true, because only the resource that holds a name is asked about it.
+func (topicIndex) Has(string) bool { return false }
+
+func (x topicIndex) Partitions() int64 { return x.partitions }
+
+func (x topicIndex) Colliding(name string) string {
 	var found []string
-	for _, resource := range r.byFolded[foldName(name)] {
-		if inForce, ok := r.topics[resource].InForce(); ok && inForce.Name != name {
+	for _, resource := range x.byFolded[rules.FoldName(name)] {
+		if inForce, ok := x.topics[resource].InForce(); ok && inForce.Name != name {
 			found = append(found, inForce.Name)
 		}
 	}
@@ -214,46 +221,8 @@ func (r *Reconciler) collision(name string) string {
 	return slices.Min(found)
 }
 
-// foldName maps names that collide (meta.TopicNamesCollide) to one.
-func foldName(name string) string { return strings.ReplaceAll(name, ".", "_") }
-
-func (r *Reconciler) partitionCount(topic *meta.KafkaTopic, have int32, getsID bool) (int32, error) {
-	want := have
-	if want == 0 {
-		want = r.options.DefaultPartitions()
-	}
-	if topic.Spec.Partitions != nil {
-		want = *topic.Spec.Partitions
-	}
-	switch {
-	case want < 1:
-		return 0, &refusal{"InvalidPartitionCount", fmt.Sprintf("spec.partitions is %d; a topic has at least 1", want)}
-	case want < have && !getsID:
-		return 0, &refusal{"InvalidPartitionCount", fmt.Sprintf("spec.partitions is %d, but the topic has %d and partitions cannot be removed", want, have)}
-	}
-	if r.options.MaxPartitions != nil && want > have {
-		bound := int64(r.options.MaxPartitions())
-		if sum := r.partitions - int64(have) + int64(want); bound > 0 && sum > bound {
-			return 0, &refusal{reasonTooManyPartitions, fmt.Sprintf("spec.partitions is %d; all topics would have %d partitions, the limit is %d", want, sum, bound)}
-		}
-	}
-	// A topic that is given an id has its data on the brokers' volume already.
-	if want > have && !getsID {
-		if err := r.checkSchemaPartitions(topic.KafkaName(), have, want); err != nil {
-			return 0, err
-		}
-		if err := r.checkBrokerShare(topic, want); err != nil {
-			return 0, err
-		}
-	}
-	if want > have {
-		return want, r.claimMemory(topic, want)
-	}
-	return want, nil
-}
-
 // claimMemory refuses partitions for which the broker has no memory, unless they have data already.
-func (r *Reconciler) claimMemory(topic *meta.KafkaTopic, partitions int32) error {
+func (r *Reconciler) claimMemory(topic *meta.KafkaTopic, partitions int32) *refusal {
 	priority := capacity.Ordinary
 	if r.crowded[topic.ClaimedName()] {
 		priority = capacity.Repeated
@@ -267,7 +236,7 @@ func (r *Reconciler) claimMemory(topic *meta.KafkaTopic, partitions int32) error
 		claim.End(true)
 		return nil
 	}
-	return &refusal{reasonTooManyPartitions, fmt.Sprintf("spec.partitions is %d, but %v", partitions, err)}
+	return &refusal{rules.ReasonTooManyPartitions, fmt.Sprintf("spec.partitions is %d, but %v", partitions, err)}
 }
 
 // hasData reports whether a refusal would leave partitions on disk unserved.

@@ -23,7 +23,7 @@ func TestInternalTopicKeepsItsPartitionCount(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := openStore(t, t.TempDir())
 			startReconciler(t, s, func(o *kube.ReconcilerOptions) {
-				o.InternalTopicsMayGrow, o.ExistingPartitions = c.mayGrow, func(string, meta.UUID) int32 { return c.onDisk }
+				o.Facts.Config.ControllerUnstableAllowInternalCoordinatorPartitionIncrease, o.ExistingPartitions = c.mayGrow, func(string, meta.UUID) int32 { return c.onDisk }
 			})
 			topic := meta.NewKafkaTopic(meta.ConsumerOffsetsTopic)
 			topic.Spec.Partitions = new(int32(50))

@@ -4,17 +4,7 @@ import (
 	"maps"
 	"math"
 	"strconv"
-	"strings"
 )
-
-// unresolvedMessage describes such a spec. paused: withoutDeletion applies to it.
-func unresolvedMessage(unresolved []string, paused bool) string {
-	message := strings.Join(unresolved, ", ") + "; until the manifest is corrected, changes of the spec are not applied"
-	if paused {
-		message += ", and retention and compaction are off"
-	}
-	return message
-}
 
 // withoutDeletion returns a config with retention and compaction turned off, for a spec in
 // which a misspelt field may have asked to keep data. The keys are those of a topic, or of a

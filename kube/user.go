@@ -1,11 +1,9 @@
 package kube
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"iter"
 	"log/slog"
 	"maps"
@@ -15,6 +13,7 @@ import (
 
 	"kaas/auth"
 	"kaas/internal/limits"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/watch"
 )
@@ -23,19 +22,9 @@ import (
 type UserOptions struct {
 	Store  meta.ResourceStore
 	Logger *slog.Logger
-	// Check refuses a spec; the error says what is wrong with it.
-	Check func(*meta.KafkaUser) error
-	// CheckOverride does the same for meta.QuotaOverrideAnnotation.
-	CheckOverride func(*meta.KafkaUser) error
-	// CheckHosts, if set, names the ACLs of an accepted spec that match no client. With malformed,
-	// the user is not Ready.
-	CheckHosts func(*meta.KafkaUser) (malformed bool, problem error)
-	// FirstList, if set, gets the resources that exist at the start, before any check.
-	FirstList func([]meta.Object)
-	// CheckEnforced, if set, says why the broker cannot enforce the ACLs of an accepted spec.
-	CheckEnforced func(*meta.KafkaUser) error
-	// Reserved is ReconcilerHooks.Reserved.
-	Reserved func(meta.Object) error
+	Facts  rules.Facts
+	// InForce, if set, returns a user that was parsed already, or nil. It only saves time.
+	InForce func(name string) *auth.User
 	// Keys gets the keys of the users' passwords. It may be nil.
 	Keys *SecretKeys
 	// Passwords, if set, takes over the Secrets and the keys. The reconciler then writes nothing
@@ -56,6 +45,9 @@ type UserReconciler struct {
 	loop      *watch.Loop
 	retryTask *watch.Task
 	acls      aclEdits
+	// hosts are those of the ACLs at the start, and parsed is the user that was checked last.
+	hosts  *auth.StoredHosts
+	parsed *auth.User
 	// flushTask and stopPasswords are nil without UserOptions.Passwords.
 	flushTask     *watch.Task
 	stopPasswords func()
@@ -114,8 +106,8 @@ func (r *UserReconciler) Close() {
 
 // sync rebuilds the state from a complete list of Secrets and users, and reconciles all users.
 func (r *UserReconciler) sync(ctx context.Context, objects []meta.Object) {
-	if r.users == nil && r.options.FirstList != nil {
-		r.options.FirstList(objects)
+	if r.users == nil {
+		r.hosts = auth.NewStoredHosts(objects)
 	}
 	r.users, r.byName, r.secrets = map[string]*meta.KafkaUser{}, map[string][]string{}, map[string]*meta.Secret{}
 	r.bySecret = map[string][]string{}
@@ -198,7 +190,7 @@ func (r *UserReconciler) note(event meta.Event) []string {
 		var touched []string
 		if old := r.users[name]; old != nil {
 			touched = append(touched, dropFrom(r.byName, old.KafkaName(), name)...) // one that waits for the name
-			secret, _, _ := PasswordSecret(old)
+			secret, _, _ := rules.PasswordSecret(old)
 			dropFrom(r.bySecret, secret, name)
 		}
 		if event.Type == meta.Deleted {
@@ -212,7 +204,7 @@ func (r *UserReconciler) note(event meta.Event) []string {
 			}
 		} else {
 			r.users[name] = object
-			secret, _, _ := PasswordSecret(object)
+			secret, _, _ := rules.PasswordSecret(object)
 			r.bySecret[secret] = append(r.bySecret[secret], name)
 			r.byName[object.KafkaName()] = append(r.byName[object.KafkaName()], name)
 			touched = append(touched, r.byName[object.KafkaName()]...)
@@ -271,24 +263,6 @@ func (r *UserReconciler) deleteDoomed(ctx context.Context, secret *meta.Secret) 
 	}
 }
 
-// PasswordSecret returns the Secret and the key in it that hold a user's password. explicit says
-// that the spec names them; otherwise the Secret is one to generate.
-func PasswordSecret(user *meta.KafkaUser) (name, key string, explicit bool) {
-	password, _ := user.Spec.Authentication["password"].(map[string]any)
-	from, _ := password["valueFrom"].(map[string]any)
-	reference, long := from["secretKeyRef"].(map[string]any)
-	if !long {
-		reference = password // {name, key}
-	}
-	name, _ = reference["name"].(string)
-	key, _ = reference["key"].(string)
-	key = cmp.Or(key, "password")
-	if name == "" {
-		return user.Metadata.Name, key, false
-	}
-	return name, key, true
-}
-
 func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 	user := r.users[resource]
 	if user == nil {
@@ -298,118 +272,79 @@ func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 	if r.options.Passwords != nil {
 		status.PasswordCheck = nil // a status copied from standalone may have one
 	}
-	because := r.checkSpec(user)
-	if because != nil || !hasPassword(user) {
+	accepted, because := r.decide(user)
+	if because != nil || !rules.HasPassword(user) {
 		r.followFormerSecret(ctx, user, &status)
 	}
 	if because != nil {
-		status.Conditions = ready("False", because.reason, because.message)
+		status.Conditions = because.conditions()
 		r.write(ctx, user, status)
 		return
 	}
-	status.Conditions = ready("True", "Reconciled", "")
-	if hasPassword(user) {
+	status.Conditions = meta.Reconciled()
+	if rules.HasPassword(user) {
 		var err error
 		if user, err = r.reconcilePassword(ctx, user, &status); err != nil {
-			var because *refusal
 			if !errors.As(err, &because) {
 				r.failed(ctx, resource, err)
 				return
 			}
-			status.Conditions = ready("False", because.reason, because.message)
+			status.Conditions = because.conditions()
 		}
 	}
-	if err := r.options.CheckOverride(user); err != nil && status.Conditions[0].Status == "True" {
-		status.Conditions = ready("False", "InvalidQuotaOverride", err.Error())
+	reportHiddenQuotas(user, &status.Conditions[0])
+	for _, flaw := range accepted.Flaws {
+		reportFlaw(flaw, &status.Conditions[0])
 	}
-	reportHiddenQuotas(user, &status)
-	r.reportHosts(user, &status)
-	r.reportUnenforced(user, &status)
 	r.write(ctx, user, status)
 }
 
+func (r *UserReconciler) decide(user *meta.KafkaUser) (rules.Accepted, *refusal) {
+	facts := r.options.Facts
+	facts.ParseUser = r.parse
+	for _, claim := range r.byName[user.KafkaName()] {
+		if other := r.users[claim]; meta.CompareAge(other, user) < 0 {
+			facts.Holder = heldBy(other)
+			break
+		}
+	}
+	accepted, broken := rules.Decide(facts, rules.Change{Before: user, After: user})
+	return accepted, refusalFor(broken)
+}
+
+// parse shares the ACLs that an earlier version of the user has too.
+func (r *UserReconciler) parse(resource *meta.KafkaUser) (_ *auth.User, err error) {
+	if r.options.InForce != nil {
+		r.parsed = r.options.InForce(resource.KafkaName())
+	}
+	r.parsed, err = r.hosts.Parse(resource, r.parsed)
+	return r.parsed, err
+}
+
 // reportHiddenQuotas leaves the user Ready, because an admin request has asked for the override.
-func reportHiddenQuotas(user *meta.KafkaUser, status *meta.KafkaUserStatus) {
+func reportHiddenQuotas(user *meta.KafkaUser, condition *meta.Condition) {
 	if auth.HidesSpecQuotas(user) {
-		condition := &status.Conditions[0]
 		condition.Message = strings.TrimPrefix(condition.Message+"; spec.quotas is not in force until the annotation "+
 			meta.QuotaOverrideAnnotation+" is removed", "; ")
 	}
 }
 
-const reasonUserNameConflict = "UserNameConflict"
-
-// checkSpec returns why a user's spec is not accepted, or nil.
-func (r *UserReconciler) checkSpec(user *meta.KafkaUser) *refusal {
-	for _, claim := range r.byName[user.KafkaName()] {
-		if other := r.users[claim]; meta.CompareAge(other, user) < 0 {
-			return &refusal{reasonUserNameConflict, fmt.Sprintf(
-				"user %s belongs to the older KafkaUser %s; give this one another spec.userName or remove it",
-				user.KafkaName(), other.Metadata.Name)}
-		}
+// reportFlaw adds a flaw to the condition Ready. A malformed subnet always stays the reason, since
+// auth.StoredHosts depends on that.
+func reportFlaw(flaw *rules.Refusal, condition *meta.Condition) {
+	wasReady := condition.Status == "True"
+	if wasReady || flaw.Rule == rules.InvalidACLHost ||
+		flaw.Rule == rules.NoAuthorizer && condition.Reason != rules.InvalidACLHost.Reason() {
+		condition.Reason = flaw.Reason()
 	}
-	if was := meta.ReadyCondition(user); was == nil || was.Reason == reasonUserNameConflict || was.Reason == reasonNameReserved {
-		if because := checkReserved(r.options.Reserved, user); because != nil {
-			return because
-		}
+	if flaw.Rule != rules.UnmatchedACLHost {
+		condition.Status = "False"
 	}
-	if len(user.Spec.Unresolved) > 0 {
-		message := unresolvedMessage(user.Spec.Unresolved, false)
-		message, outside := strings.CutPrefix(message+", except its deny rules", meta.ReasonOutsidePrefixes+": ")
-		if outside {
-			return &refusal{meta.ReasonOutsidePrefixes, message}
-		}
-		return &refusal{meta.ReasonUnresolved, message}
+	messages := []string{condition.Message, flaw.Error()}
+	if flaw.Rule == rules.NoAuthorizer { // it keeps the user out whatever else is wrong
+		slices.Reverse(messages)
 	}
-	if err := r.options.Check(user); err != nil {
-		return &refusal{"InvalidSpec", err.Error()}
-	}
-	return nil
-}
-
-func hasPassword(user *meta.KafkaUser) bool {
-	return user.Spec.Authentication["type"] == "scram-sha-512"
-}
-
-// reportHosts adds the ACLs that match no client to the condition. A malformed subnet also takes
-// the place of a missing Secret as the reason, because kaas validate only warns of that.
-func (r *UserReconciler) reportHosts(user *meta.KafkaUser, status *meta.KafkaUserStatus) {
-	if r.options.CheckHosts == nil {
-		return
-	}
-	malformed, problem := r.options.CheckHosts(user)
-	if problem == nil {
-		return
-	}
-	condition := &status.Conditions[0]
-	if condition.Message != "" {
-		condition.Message += "; "
-	}
-	condition.Message += strings.ReplaceAll(problem.Error(), "\n", "; ")
-	switch {
-	case malformed:
-		condition.Status, condition.Reason = "False", "InvalidACLHost"
-	case condition.Status == "True":
-		condition.Reason = "UnmatchedACLHost"
-	}
-}
-
-// reportUnenforced comes last, because its cause keeps the user out whatever else is wrong. A
-// malformed subnet stays the reason, since auth.StoredHosts depends on that.
-func (r *UserReconciler) reportUnenforced(user *meta.KafkaUser, status *meta.KafkaUserStatus) {
-	if r.options.CheckEnforced == nil {
-		return
-	}
-	problem := r.options.CheckEnforced(user)
-	if problem == nil {
-		return
-	}
-	condition := &status.Conditions[0]
-	condition.Status = "False"
-	condition.Message = strings.TrimSuffix(problem.Error()+"; "+condition.Message, "; ")
-	if condition.Reason != "InvalidACLHost" {
-		condition.Reason = "NoAuthorizer"
-	}
+	condition.Message = strings.Join(slices.DeleteFunc(messages, func(m string) bool { return m == "" }), "; ")
 }
 
 // failed: what the store refused for the moment is tried again. So is what was not found:

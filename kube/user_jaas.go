@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"kaas/auth"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/jaas"
 )
@@ -50,7 +51,7 @@ func IsOutdatedJAASLine(line, user, password string, previous *auth.KeyRecord) b
 // not hold up that password.
 func (r *UserReconciler) followJAAS(ctx context.Context, user *meta.KafkaUser, secret *meta.Secret, password string, previous *auth.KeyRecord) {
 	resource := user.Metadata.Name
-	if _, key, _ := PasswordSecret(user); key != "password" || secret.Metadata.Annotations[meta.UserAnnotation] != resource {
+	if _, key, _ := rules.PasswordSecret(user); key != "password" || secret.Metadata.Annotations[meta.UserAnnotation] != resource {
 		return
 	}
 	if kept := r.keysOfJAAS[resource]; kept != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kaas/internal/limits"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -85,7 +86,10 @@ func (r *UserReconciler) preparePasswords(ctx context.Context, resources []strin
 	var users []*meta.KafkaUser
 	for _, resource := range resources {
 		user := r.users[resource]
-		if user != nil && hasPassword(user) && r.checkSpec(user) == nil {
+		if !rules.HasPassword(user) {
+			continue
+		}
+		if _, because := r.decide(user); because == nil {
 			users = append(users, user)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"kaas/auth"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -17,14 +18,17 @@ func (r *UserReconciler) reconcilePassword(ctx context.Context, user *meta.Kafka
 		return user, r.delegatePassword(ctx, user, status)
 	}
 	keys := r.options.Keys
-	name, key, explicit := PasswordSecret(user)
+	name, _, _ := rules.PasswordSecret(user)
 	secret, generated := r.secrets[name], false
+	text, broken := rules.Password(user, secret)
+	if broken != nil {
+		keys.last(user).report(user, status)
+		return user, refusalFor(broken)
+	}
 	if secret == nil {
 		last := keys.last(user)
 		last.report(user, status)
 		switch {
-		case explicit:
-			return user, &refusal{"SecretNotFound", fmt.Sprintf("there is no Secret %s, which spec.authentication.password names", name)}
 		case last.secret == name:
 			status.Conditions = ready("True", "Reconciled", fmt.Sprintf("Secret %s is missing; the last password stays in force", name))
 			return user, nil
@@ -39,16 +43,8 @@ func (r *UserReconciler) reconcilePassword(ctx context.Context, user *meta.Kafka
 		if secret, err = r.generate(ctx, user); err != nil {
 			return user, err
 		}
+		text, _ = secret.Value("password")
 		generated = true
-	}
-	text, ok := secret.Value(key)
-	if !ok || text == "" {
-		keys.last(user).report(user, status)
-		message := fmt.Sprintf("Secret %s has no value under %s", name, key)
-		if !ok && secret.StringData[key] != nil {
-			message += "; a number, or anything else that YAML does not read as text, needs quotes"
-		}
-		return user, &refusal{"InvalidSecret", message}
 	}
 	previous := keys.last(user).record
 	password, err := keys.follow(user, name, text, !generated)
@@ -77,7 +73,7 @@ func (r *UserReconciler) followFormerSecret(ctx context.Context, user *meta.Kafk
 		}
 		return
 	}
-	name, key, _ := PasswordSecret(user)
+	name, key, _ := rules.PasswordSecret(user)
 	secret := r.secrets[name]
 	if secret == nil || status.Secret != name {
 		return

@@ -50,20 +50,7 @@ func userHarnessIn(t *testing.T, dir string) *userHarness {
 	if h.events, err = store.Watch(t.Context(), meta.KindUser, ""); err != nil {
 		t.Fatal(err)
 	}
-	r := kube.StartUsers(kube.UserOptions{Store: store, Logger: slog.New(slog.DiscardHandler),
-		Check: func(user *meta.KafkaUser) error {
-			if user.Spec.Quotas["bad"] != nil {
-				return fmt.Errorf("spec.quotas is bad")
-			}
-			return nil
-		},
-		CheckOverride: func(user *meta.KafkaUser) error {
-			if user.Metadata.Annotations[meta.QuotaOverrideAnnotation] == "bad" {
-				return fmt.Errorf("the annotation is bad")
-			}
-			return nil
-		},
-	})
+	r := kube.StartUsers(kube.UserOptions{Store: store, Logger: slog.New(slog.DiscardHandler)})
 	t.Cleanup(r.Close)
 	return h
 }
@@ -193,7 +180,7 @@ func TestUserConditions(t *testing.T) {
 	if e := h.await("e", "InvalidQuotaOverride", is("InvalidQuotaOverride")); !hasKeys(e) {
 		t.Error("a user with a bad override got no password")
 	}
-	h.file("e.yaml", annotated("good"))
+	h.file("e.yaml", annotated("producer_byte_rate=1"))
 	h.await("e", "Reconciled", is("Reconciled"))
 	h.file("e.yaml", annotated("bad"))
 	h.await("e", "InvalidQuotaOverride after an edit of the annotation only", is("InvalidQuotaOverride"))
@@ -223,10 +210,10 @@ func TestPasswordFromASecret(t *testing.T) {
 	}
 	// Keys that an admin request sets stay, whatever else is edited.
 	h.request(u, "rotated")
-	if _, err := h.store.Patch(t.Context(), meta.KindUser, "u", []byte(`{"spec":{"quotas":{"x":1}}}`)); err != nil {
+	if _, err := h.store.Patch(t.Context(), meta.KindUser, "u", []byte(`{"spec":{"quotas":{"producerByteRate":1}}}`)); err != nil {
 		t.Fatal(err)
 	}
-	u = h.await("u", "reconciled after the rotation", func(u *meta.KafkaUser) bool { return reason(u) == "Reconciled" && u.Spec.Quotas["x"] != nil })
+	u = h.await("u", "reconciled after the rotation", func(u *meta.KafkaUser) bool { return reason(u) == "Reconciled" && u.Spec.Quotas["producerByteRate"] != nil })
 	if !accepts(u, "rotated") {
 		t.Errorf("%+v", u)
 	}

@@ -55,6 +55,14 @@ func (c *KafkaBrokerConfig) Copy() *KafkaBrokerConfig {
 	return &out
 }
 
+// KafkaName is the broker's id, or empty for all brokers.
+func (c *KafkaBrokerConfig) KafkaName() string {
+	if c.Spec.BrokerID == nil {
+		return ""
+	}
+	return fmt.Sprint(*c.Spec.BrokerID)
+}
+
 // For says whether the resource speaks of that broker alone (id) or of all (nil).
 func (c *KafkaBrokerConfig) For(brokerID *int32) bool {
 	if brokerID == nil || c.Spec.BrokerID == nil {

@@ -127,10 +127,10 @@ func TestPartsAreThoseOfTheManifest(t *testing.T) {
 		if string(spec) != `{"unresolved":["x"]}` || len(*parts.Unresolved) != 1 {
 			t.Errorf("the spec of a %s is %s", name, spec)
 		}
-		if named, ok := object.(interface{ KafkaName() string }); ok {
+		if parts.KafkaName != nil {
 			*parts.KafkaName = "Other"
-			if named.KafkaName() != "Other" {
-				t.Errorf("a %s has the name %s in Kafka", name, named.KafkaName())
+			if object.KafkaName() != "Other" {
+				t.Errorf("a %s has the name %s in Kafka", name, object.KafkaName())
 			}
 		}
 		other := meta.NewObject(name)

@@ -49,6 +49,17 @@ type Object interface {
 	ResourceKind() Kind
 	Meta() *ObjectMeta
 	Clone() Object
+	// KafkaName is the name by which clients know what the spec describes.
+	KafkaName() string
+}
+
+// ClaimedName is the KafkaName that a resource stands for. It differs only for a topic whose
+// renaming is refused.
+func ClaimedName(object Object) string {
+	if topic, ok := object.(*KafkaTopic); ok {
+		return topic.ClaimedName()
+	}
+	return object.KafkaName()
 }
 
 // ConditionReady is the condition type that says whether a resource is in force.

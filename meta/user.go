@@ -35,10 +35,8 @@ func plainlyNamed(object Object) bool {
 		return name == NewKafkaConfig(o.Kind, o.KafkaName()).Metadata.Name
 	case *KafkaBrokerConfig:
 		return name == NewKafkaBrokerConfig(o.Spec.BrokerID).Metadata.Name
-	case interface{ KafkaName() string }:
-		return name == o.KafkaName()
 	}
-	return false
+	return name == object.KafkaName()
 }
 
 // KindSecret is Kubernetes' Secret. kaas reads passwords of users from it.
@@ -79,6 +77,9 @@ func (s *Secret) Clone() Object {
 	c.Data, c.StringData = maps.Clone(s.Data), maps.Clone(s.StringData)
 	return &c
 }
+
+// KafkaName implements Object. Clients do not know Secrets, so it is metadata.name.
+func (s *Secret) KafkaName() string { return s.Metadata.Name }
 
 // Value is what a key holds.
 func (s *Secret) Value(key string) (value string, ok bool) {

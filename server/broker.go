@@ -1,8 +1,8 @@
 package server
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"kaas/admin"
@@ -24,24 +24,9 @@ const (
 // compilePolicies comes before anything is touched: a policy that does not compile
 // is a mistake in the configuration.
 func (s *Server) compilePolicies(context.Context) error {
-	for _, p := range []struct {
-		kind       policy.Kind
-		expression string
-		into       *admin.Policy
-	}{
-		{policy.CreateTopic, s.config.CreateTopicPolicy, &s.policies.CreateTopic},
-		{policy.AlterConfig, s.config.AlterConfigPolicy, &s.policies.AlterConfig},
-		{policy.DeleteTopic, s.config.DeleteTopicPolicy, &s.policies.DeleteTopic},
-	} {
-		compiled, err := policy.Compile(p.kind, p.expression)
-		if err != nil {
-			return err
-		}
-		if compiled != nil {
-			*p.into = compiled
-		}
-	}
-	return nil
+	var errs []error
+	s.policies, errs = policy.CompileAll(s.config)
+	return errors.Join(errs...)
 }
 
 // self is this broker in the cluster image. A listener without an advertised
@@ -65,10 +50,8 @@ func (s *Server) startBroker(ctx context.Context) (err error) {
 	s.admin = admin.New(admin.Options{
 		Config: s.config, Logger: s.logger, LogLevel: s.level, Memory: &s.memory, Capacity: s.capacity,
 		Authorizer: authorizer, Users: s.users, Quotas: s.quotas, Policies: s.policies,
-		Resources: cmp.Or(s.adminResources, s.resources), ResourcesDir: s.resourcesDir, Images: s.images, Logs: s.store,
-		DropTopic: s.dropTopic, CheckCreation: s.checkCreation, RemoteStore: s.adminResources != nil, Configs: s.configs,
+		Backend: s.backend, Images: s.images, Logs: s.store, CheckCreation: s.checkCreation, Audit: auditLog,
 		BrokerSecurity: s.security, Cluster: s.adminCluster(), MirrorReport: s.mirrorReport,
-		Namespace: s.namespace, Trash: s.adminTrash, CheckWrite: s.checkWrite, Audit: auditLog,
 		MirrorPath: s.mirror.Path, MirrorTopicID: s.mirrorTopicID, MirrorFresh: s.mirror.AskFresh,
 		Clients: func(q traffic.Query, v traffic.Viewer) traffic.Result { return s.broker.ClientsPage(q, v) },
 	})

@@ -218,11 +218,11 @@ func TestManifestWaitsForMemoryUnlessItHasData(t *testing.T) {
 	testutil.Must(t, b.newTopic("old", 20))
 	b.end()
 	// Only manifests without a status are left.
-	testutil.Must(t, cmp.Or(os.RemoveAll(b.resourcesDir), os.Mkdir(b.resourcesDir, 0o700)))
+	testutil.Must(t, cmp.Or(os.RemoveAll(b.resourcesDir()), os.Mkdir(b.resourcesDir(), 0o700)))
 	for name, partitions := range map[string]int{"old": 20, "young": 2} {
 		manifest := fmt.Appendf(nil, "apiVersion: %s\nkind: KafkaTopic\nmetadata: {name: %s}\n"+
 			"spec: {partitions: %d}\n", meta.APIVersion, name, partitions)
-		testutil.Must(t, os.WriteFile(filepath.Join(b.resourcesDir, name+".yaml"), manifest, 0o600))
+		testutil.Must(t, os.WriteFile(filepath.Join(b.resourcesDir(), name+".yaml"), manifest, 0o600))
 	}
 
 	b = startCrowdedIn(t, dir, 40<<10)

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kaas/admin"
+	"kaas/admin/change"
 	"kaas/cluster/assignment"
 	"kaas/cluster/controller"
 	"kaas/cluster/lifecycle"
@@ -44,11 +44,12 @@ type clusterTopics struct {
 
 // topicsOptions are what clusterTopics needs of cluster mode.
 type topicsOptions struct {
-	pool      *sharedvolume.Pool
-	self      *sharedvolume.Incarnation
-	upstream  cache.RemoteStore
-	namespace string
-	prefixes  *prefixes.Rule
+	pool       *sharedvolume.Pool
+	self       *sharedvolume.Incarnation
+	upstream   cache.RemoteStore
+	namespace  string
+	prefixes   *prefixes.Rule
+	checkWrite func(meta.Object) error
 	// changed is told that WantedTopics has a new result. It must not block.
 	changed func()
 }
@@ -66,7 +67,7 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 	if err := removals.ImportTrash(ctx); err != nil {
 		return resourceSetup{}, fmt.Errorf("the trash of standalone mode: %w", err)
 	}
-	vetRemoval := func(topic *meta.KafkaTopic) error { return admin.VetRemoval(s.config, s.policies, topic) }
+	vetRemoval := func(topic *meta.KafkaTopic) error { return change.VetRemoval(s.config, &s.policies, topic) }
 	o.upstream.EndWatchesAtGaps()
 	cache, err := cache.Open(cache.Options{
 		Upstream: o.upstream, Volume: removals, Logger: s.logger, Clock: time.Now,
@@ -109,7 +110,10 @@ func (t *clusterTopics) open(ctx context.Context, s *Server, o topicsOptions) (r
 		cache.Follow(ctx)
 	}
 	return resourceSetup{
-		resources: cache, cache: cache, adminResources: cache.Live(), adminTrash: removals,
+		resources: cache, cache: cache, adminResources: cache.Live(),
+		backend: change.Kubernetes{
+			Storage: change.Storage{Store: cache.Live(), Trash: removals, CheckWrite: o.checkWrite}, OwnNamespace: o.namespace,
+		},
 		vetRemoval: vetRemoval, brokerStarted: follow, explainUnclaimed: t.withHint,
 	}, nil
 }

@@ -71,7 +71,7 @@ func aclSettings(t *testing.T, more ...string) []string {
 // putUser writes a KafkaUser with a password, waits until that is in force, and returns the file.
 func (c *configured) putUser(name, password string, acls ...string) string {
 	c.t.Helper()
-	path := filepath.Join(c.resourcesDir, name+".yaml")
+	path := filepath.Join(c.resourcesDir(), name+".yaml")
 	testutil.Must(c.t, os.WriteFile(path, fmt.Appendf(nil, `apiVersion: kaas.io/v1alpha1
 kind: KafkaUser
 metadata: {name: %[1]s}
@@ -146,7 +146,7 @@ func TestConsoleShowsWhatTheACLsAllow(t *testing.T) {
 	for name, text := range map[string]string{
 		"bad.yaml": "apiVersion: kaas.io/v1alpha1\nkind: KafkaTopic\nmetadata: {name: hidden-bad}\nspec: {config: {retention.ms: x}}\n", "hidden-file.yaml": "{[",
 	} {
-		testutil.Must(t, os.WriteFile(filepath.Join(c.resourcesDir, name), []byte(text), 0o600))
+		testutil.Must(t, os.WriteFile(filepath.Join(c.resourcesDir(), name), []byte(text), 0o600))
 	}
 	acls := []string{
 		"{resource: {type: topic, name: orders}, operations: [Describe]}", "{resource: {type: group, name: readers}, operations: [Describe]}",

@@ -69,7 +69,7 @@ func TestConsolePages(t *testing.T) {
 		"bad.yaml":    "apiVersion: kaas.io/v1alpha1\nkind: KafkaTopic\nmetadata: {name: bad}\nspec: {config: {retention.ms: <b>}}\n",
 		"broken.yaml": "{[",
 	} {
-		testutil.Must(t, os.WriteFile(filepath.Join(c.resourcesDir, name), []byte(text), 0o600))
+		testutil.Must(t, os.WriteFile(filepath.Join(c.resourcesDir(), name), []byte(text), 0o600))
 	}
 	c.rescan()
 	pageHas(t, c.page(200, "/console/"), "1 of 1", ">orders<", ">readers<", "!__consumer_offsets")

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"kaas/admin/change"
 	"kaas/meta/config"
 )
 
@@ -108,7 +109,7 @@ func TestInitialUsersLogInAndFollowTheirPassword(t *testing.T) {
 	}
 	stop()
 	withKeys := 0
-	err = filepath.WalkDir(s.resourcesDir, func(path string, entry fs.DirEntry, err error) error {
+	err = filepath.WalkDir(s.resourcesDir(), func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
@@ -137,3 +138,6 @@ func TestDeclaredUserWinsOverTheEnvironment(t *testing.T) {
 		t.Errorf("a user without the annotation was written: %v, %v", written, err)
 	}
 }
+
+// resourcesDir is the directory of a standalone broker's manifests.
+func (s *Server) resourcesDir() string { return s.backend.(change.Files).Dir }

@@ -23,7 +23,7 @@ func (b crowdedBroker) putManifests(kind meta.Kind, prefix string, count int, sp
 		text = fmt.Appendf(text, "---\napiVersion: %s\nkind: %s\nmetadata: {name: %s%d}\nspec: %s\n",
 			meta.APIVersion, kind, prefix, i, spec)
 	}
-	testutil.Must(b.t, os.WriteFile(filepath.Join(b.resourcesDir, prefix+".yaml"), text, 0o600))
+	testutil.Must(b.t, os.WriteFile(filepath.Join(b.resourcesDir(), prefix+".yaml"), text, 0o600))
 	b.rescanManifests()
 }
 

@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 
-	"kaas/admin"
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/cluster/controller"
 	"kaas/cluster/trash"
@@ -33,8 +33,8 @@ type mode interface {
 // resourceSetup is a mode's resource store and the rules for creating and removing topics.
 // Only resources is required.
 type resourceSetup struct {
-	// configs is nil unless the store can find them by name.
-	configs meta.ConfigFinder
+	// backend is where admin requests write.
+	backend change.Backend
 	// capacity is set by countResources, in every mode.
 	capacity *capacity.Ledger
 
@@ -51,20 +51,12 @@ type resourceSetup struct {
 	networkStarted func()
 	// explainUnclaimed adds to the reason why a broker with unclaimed data is not ready.
 	explainUnclaimed func(reason string) string
-	// resourcesDir is the directory of the manifests, if resources are files.
-	resourcesDir string
 	// trash keeps topics whose resource disappeared without a DeleteTopics request.
 	trash *trash.Bin
-	// adminTrash, checkWrite and namespace are for admin.Options.
-	adminTrash admin.Trash
-	checkWrite func(meta.Object) error
-	namespace  string
 	// vetRemoval returns an error if a topic must not move to the trash.
 	vetRemoval func(*meta.KafkaTopic) error
 	// checkAutoCreation returns an error if clients must not auto-create a topic.
 	checkAutoCreation func(topic string) error
-	// dropTopic deletes a topic in a mode where topics have no resource.
-	dropTopic func(ctx context.Context, topic string) error
 }
 
 func chooseMode(o Options) mode {

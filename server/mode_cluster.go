@@ -53,10 +53,9 @@ func (m *clusterMode) openResources(ctx context.Context, s *Server) (_ resourceS
 	}
 	setup, err := m.topics.open(ctx, s, topicsOptions{
 		pool: m.incarnation.pool, self: m.incarnation.Incarnation, upstream: store, namespace: m.client.Namespace(), changed: s.wantedTopicsChanged,
-		prefixes: m.prefixes,
+		prefixes: m.prefixes, checkWrite: m.checkWrite,
 	})
 	setup.wantedTopics, setup.networkStarted = &m.topics, func() { m.startBackground(s, store) }
-	setup.checkWrite, setup.namespace = m.checkWrite, m.client.Namespace()
 	return setup, err
 }
 

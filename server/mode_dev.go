@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/kube"
 	"kaas/logstore"
@@ -29,7 +30,7 @@ func (m devMode) prepareStore(context.Context, *Server, *logstore.Options) error
 func (devMode) openResources(_ context.Context, s *Server) (resourceSetup, error) {
 	return resourceSetup{
 		resources: kube.DevStore{},
-		dropTopic: func(ctx context.Context, topic string) error { return s.broker.DropTopic(ctx, topic) },
+		backend:   change.Dev{DropTopic: func(ctx context.Context, topic string) error { return s.broker.DropTopic(ctx, topic) }},
 	}, nil
 }
 

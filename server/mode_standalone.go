@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"kaas/admin"
+	"kaas/admin/change"
 	"kaas/auth"
 	"kaas/cluster/sharedvolume"
 	"kaas/cluster/trash"
@@ -70,7 +70,7 @@ func (m *standaloneMode) openResources(_ context.Context, s *Server) (_ resource
 		dir = absolute
 	}
 	bin := trash.Open(s.store, s.logger)
-	vetRemoval := func(topic *meta.KafkaTopic) error { return admin.VetRemoval(m.config, s.policies, topic) }
+	vetRemoval := func(topic *meta.KafkaTopic) error { return change.VetRemoval(m.config, &s.policies, topic) }
 	m.files, err = filestore.Open(filestore.Options{
 		Dir: dir, FS: m.fileSystem(), Logger: s.logger, VetRemoval: vetRemoval, Memory: s.manifestMemory(&m.gap),
 		// A user has only 128 inotify instances by default, and tests run many brokers at once.
@@ -84,9 +84,12 @@ func (m *standaloneMode) openResources(_ context.Context, s *Server) (_ resource
 	s.onStop("the resource store", bounded(limits.StopStepTimeout, m.files.Close))
 	resourceMetrics(s.registry, m.files)
 	return resourceSetup{
-		resources: m.files, configs: m.files, resourcesDir: dir,
-		trash: bin, vetRemoval: vetRemoval, checkAutoCreation: m.checkAutoCreation,
-		adminTrash: standaloneTrash{topicRecords{s.store, bin}, m.files}, checkWrite: m.files.CheckWrite,
+		resources: m.files,
+		trash:     bin, vetRemoval: vetRemoval, checkAutoCreation: m.checkAutoCreation,
+		backend: change.Files{
+			Storage: change.Storage{Store: m.files, Trash: standaloneTrash{topicRecords{s.store, bin}, m.files}, CheckWrite: m.files.CheckWrite},
+			Dir:     dir, Configs: m.files,
+		},
 	}, nil
 }
 

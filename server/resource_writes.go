@@ -9,7 +9,7 @@ import (
 	"kaas/meta"
 )
 
-// standaloneTrash implements admin.Trash.
+// standaloneTrash implements change.Trash.
 type standaloneTrash struct {
 	topicRecords
 	history meta.History

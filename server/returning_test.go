@@ -28,7 +28,7 @@ func statusText(id meta.UUID, partitions int) string {
 
 func (c *configured) writeFile(name, text string) {
 	c.t.Helper()
-	testutil.Must(c.t, os.WriteFile(filepath.Join(c.resourcesDir, name), []byte(text), 0o600))
+	testutil.Must(c.t, os.WriteFile(filepath.Join(c.resourcesDir(), name), []byte(text), 0o600))
 }
 
 // checkout is a broker whose file orders.yaml declares a topic with two partitions. The first has three
@@ -55,7 +55,7 @@ func newCheckout(t *testing.T) *checkout {
 	return c
 }
 
-func (c *checkout) path() string { return filepath.Join(c.resourcesDir, "orders.yaml") }
+func (c *checkout) path() string { return filepath.Join(c.resourcesDir(), "orders.yaml") }
 
 func (c *checkout) restart(overrides ...string) {
 	c.end()
@@ -145,7 +145,7 @@ func TestReturningManifestGetsItsRecords(t *testing.T) {
 		"fresh clone": func(c *checkout, write func()) {
 			c.whileStopped(func() {
 				c.remove()
-				testutil.Must(c.t, os.RemoveAll(filepath.Join(c.resourcesDir, ".kaas")))
+				testutil.Must(c.t, os.RemoveAll(filepath.Join(c.resourcesDir(), ".kaas")))
 				write()
 			})
 		},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kaas/admin"
+	"kaas/admin/policy"
 	"kaas/archive/backup"
 	"kaas/auth"
 	"kaas/auth/expiry"
@@ -99,7 +100,7 @@ type Server struct {
 	mirrorCluster *mirror.Cluster
 
 	// Start sets these, in this order.
-	policies    admin.Policies
+	policies    policy.Set
 	http        *httpServer  // nil without http.address
 	incarnation *incarnation // nil outside cluster mode, as are member and controller
 	listener    *storeListener

@@ -62,7 +62,7 @@ func (c *configured) committed(topic string) int64 {
 }
 
 func (c *configured) manifest(topic string) string {
-	return filepath.Join(c.resourcesDir, "kafkatopic-"+meta.TopicResourceName(topic)+".yaml")
+	return filepath.Join(c.resourcesDir(), "kafkatopic-"+meta.TopicResourceName(topic)+".yaml")
 }
 
 // rescan makes the broker take in edits without waiting for the grace period.

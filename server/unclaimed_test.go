@@ -36,7 +36,7 @@ func TestUnclaimedDataIsLeftAlone(t *testing.T) {
 	id := c.fill("ledger", 2, keptForEver)
 	c.commit("ledger", 1)
 	c.end()
-	testutil.Must(t, os.RemoveAll(c.resourcesDir))
+	testutil.Must(t, os.RemoveAll(c.resourcesDir()))
 
 	c = startIn(t, dir, eagerRetention...)
 	for _, topic := range []string{"ledger", "other", meta.ConsumerOffsetsTopic} {
@@ -58,8 +58,8 @@ func TestUnclaimedDataIsLeftAlone(t *testing.T) {
 	c.awaitTopic("ledger", id, 2)
 	testutil.Await(t, "the broker is ready", func() bool { ready, _ := c.health.State(); return ready })
 	c.end()
-	testutil.Must(t, os.RemoveAll(c.resourcesDir))
-	testutil.Must(t, os.Mkdir(c.resourcesDir, 0o700))
+	testutil.Must(t, os.RemoveAll(c.resourcesDir()))
+	testutil.Must(t, os.Mkdir(c.resourcesDir(), 0o700))
 	testutil.Must(t, os.WriteFile(c.manifest("ledger"), []byte(manifest), 0o600))
 	c = startIn(t, dir)
 	// The start writes this resource and does not wait for it. Until it is served, FindCoordinator
@@ -111,7 +111,7 @@ func TestCleanupPausesWithoutTheTopicDefaults(t *testing.T) {
 func TestUnreadableManifestKeepsItsTopicName(t *testing.T) {
 	t.Parallel()
 	c := startIn(t, t.TempDir())
-	file := filepath.Join(c.resourcesDir, "mine.yaml")
+	file := filepath.Join(c.resourcesDir(), "mine.yaml")
 	testutil.Must(t, os.WriteFile(file, []byte("apiVersion: kaas.io/v1alpha1\nkind: KafkaTopic\nmetadata:\n  name: ledger\nspec: {\n"), 0o600))
 	c.rescan()
 	if c.autoCreates("ledger") || !c.autoCreates("ledge") {

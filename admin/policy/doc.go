@@ -8,8 +8,8 @@
 // what the Go linker initialises.
 //
 // It is not an authorizer: who may do what is package auth, and is asked first.
-// It knows no request, no resource and no Kafka error code; package admin hands it
-// values by name and turns a denial into POLICY_VIOLATION.
+// Set.Ask gets the variables from a change of a resource, for a broker and for kaas diff alike.
+// Package admin turns a denial into POLICY_VIOLATION.
 //
 // A policy fails closed: what can't be evaluated, or costs more than
 // limits.PolicyCost, is denied with the reason.

@@ -77,15 +77,6 @@ func Compile(kind Kind, expression string) (*Policy, error) {
 	return &Policy{kind, program}, nil
 }
 
-// NeedsCaller is the result of CheckAnyCaller if the verdict depends on principal or host.
-const NeedsCaller = "the verdict depends on who asks"
-
-// CheckAnyCaller is Check for a request whose caller is not known yet. It sets principal and host.
-func (p *Policy) CheckAnyCaller(ctx context.Context, variables map[string]any) (denial string) {
-	variables["principal"], variables["host"] = types.NewUnknown(0, nil), types.NewUnknown(0, nil)
-	return p.Check(ctx, variables)
-}
-
 // Check evaluates the policy over all variables of its kind. denial is the message
 // for the client, "" when the request may pass. A nil Policy lets everything pass.
 func (p *Policy) Check(ctx context.Context, variables map[string]any) (denial string) {

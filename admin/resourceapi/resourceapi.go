@@ -4,32 +4,10 @@ package resourceapi
 
 import (
 	"encoding/json"
-	"fmt"
 
 	"kaas/codec/extension"
 	"kaas/meta"
 )
-
-// SetAnnotation names the set whose apply created a resource. Only such a resource can be pruned,
-// and only by that set.
-const SetAnnotation = "kaas.io/created-by-set"
-
-// KafkaName returns the name by which clients know what a resource describes. That of a
-// KafkaBrokerConfig is the broker's id, or empty for all brokers.
-func KafkaName(object meta.Object) string {
-	switch o := object.(type) {
-	case *meta.KafkaTopic:
-		return o.ClaimedName()
-	case *meta.KafkaBrokerConfig:
-		if o.Spec.BrokerID == nil {
-			return ""
-		}
-		return fmt.Sprint(*o.Spec.BrokerID)
-	case interface{ KafkaName() string }:
-		return o.KafkaName()
-	}
-	return object.Meta().Name
-}
 
 // List is the question of extension.ListResources.
 type List struct {
@@ -76,7 +54,7 @@ type Change struct {
 	// with Conflict if the resource is no longer the one that was compared. A list gives a version
 	// that a new status does not change, so after a Conflict the caller must list and compare again.
 	ResourceVersion string `json:"resourceVersion,omitempty"`
-	// Object is the manifest, without a status. The broker sets SetAnnotation at a creation, and keeps
+	// Object is the manifest, without a status. The broker sets rules.SetAnnotation at a creation, and keeps
 	// what is its own and not the manifest's, such as a topic's id and a user's password.
 	//
 	// Annotations below kaas.io/ and the labels that kaas sets are ignored in a manifest. It is
@@ -102,6 +80,8 @@ type Result struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 	// Restored is set if a topic comes back from the trash, and holds its manifest from there.
 	Restored json.RawMessage `json:"restored,omitempty"`
+	// Effects are the consequences that the manifests do not show, as sentences.
+	Effects []string `json:"effects,omitempty"`
 	// Generation is the one that the status must have observed for its Ready condition to count.
 	Generation int64 `json:"generation,omitempty"`
 }

@@ -58,16 +58,13 @@ type identity struct {
 }
 
 func identityOf(object meta.Object) identity {
-	id := identity{kind: object.ResourceKind()}
-	switch o := object.(type) {
-	case *meta.KafkaTopic:
-		id.name = o.ClaimedName()
-	case *meta.KafkaBrokerConfig:
-		if id.name = "all brokers"; o.Spec.BrokerID != nil {
-			id.name = fmt.Sprint("broker ", *o.Spec.BrokerID)
-		}
-	case interface{ KafkaName() string }:
-		id.name = o.KafkaName()
+	id := identity{object.ResourceKind(), meta.ClaimedName(object)}
+	switch {
+	case id.kind != meta.KindBrokerConfig:
+	case id.name == "":
+		id.name = "all brokers"
+	default:
+		id.name = "broker " + id.name
 	}
 	return id
 }

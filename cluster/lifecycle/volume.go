@@ -38,7 +38,7 @@ func (m *Manager) Trashed(id meta.UUID) *meta.KafkaTopic {
 	return nil
 }
 
-// Returning implements admin.Trash.
+// Returning implements change.Trash.
 func (m *Manager) Returning(name string) (_ *meta.KafkaTopic, arriving bool) {
 	var last *assignment.Topic
 	for _, t := range m.index.Named(m.log.Current(), name) {

@@ -96,7 +96,7 @@ func (f *planFlags) online(cmd *cobra.Command, dir string, command func(context.
 	if f.Prune && f.Set == "" {
 		return errors.New("--prune needs --set NAME, because it deletes only what an apply with that name has created")
 	}
-	set, err := readSet(cmd.Context(), dir)
+	set, err := readSet(dir)
 	if err != nil {
 		return err
 	}
@@ -108,8 +108,8 @@ func (f *planFlags) online(cmd *cobra.Command, dir string, command func(context.
 }
 
 // readSet refuses a directory without resources, because its path or its checkout is likely wrong.
-func readSet(ctx context.Context, dir string) (*validate.Set, error) {
-	set, err := validate.ReadSet(ctx, dir)
+func readSet(dir string) (*validate.Set, error) {
+	set, err := validate.ReadSet(dir)
 	if err == nil && len(set.Manifests) == 0 && set.Result().Errors == 0 {
 		return nil, fmt.Errorf("%q has no resource of kaas in a .yaml or .yml file; check the path", dir)
 	}
@@ -154,11 +154,11 @@ func diffCommand() *cobra.Command {
 }
 
 func diffOffline(ctx context.Context, dir, oldDir string, options gitops.Options) (*gitops.Plan, error) {
-	set, err := readSet(ctx, dir)
+	set, err := readSet(dir)
 	if err != nil {
 		return nil, err
 	}
-	old, err := validate.ReadSet(ctx, oldDir)
+	old, err := validate.ReadSet(oldDir)
 	if err != nil {
 		return nil, fmt.Errorf("--against: %w", err)
 	}
@@ -172,7 +172,7 @@ func renderSet(cmd *cobra.Command, dir string) error {
 			return fmt.Errorf("--render compares nothing; leave out --%s", name)
 		}
 	}
-	set, err := readSet(cmd.Context(), dir)
+	set, err := readSet(dir)
 	if err != nil {
 		return cli.OneLine(err)
 	}

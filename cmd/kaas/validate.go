@@ -31,10 +31,7 @@ The exit status is 1 if there is an error, or if nothing was found to check.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, paths []string) error {
-			report, err := validate.Paths(cmd.Context(), paths, cmd.InOrStdin())
-			if err != nil {
-				return err
-			}
+			report := validate.Paths(paths, cmd.InOrStdin())
 			if err := report.Write(cmd.OutOrStdout(), output.json); err != nil {
 				return err
 			}

@@ -20,6 +20,4 @@ const (
 	// SchemaSearchEntries is how many files and directories a command looks at to find the imports of
 	// schema files. The search widens from the importing file, and may reach a whole repository.
 	SchemaSearchEntries = 1_000_000
-	// ValidateTimeout is how long kaas validate may take to reconcile the manifests.
-	ValidateTimeout = 5 * time.Minute
 )

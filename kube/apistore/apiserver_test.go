@@ -38,7 +38,7 @@ func (n namespace) create(store *Store, kafkaName string) *meta.KafkaTopic {
 func (n namespace) list(store *Store, kind meta.Kind) (names []string, err error) {
 	objects, _, err := store.List(n.Context(), kind)
 	for _, object := range objects {
-		names = append(names, object.Meta().Name+"="+kafkaName(object))
+		names = append(names, object.Meta().Name+"="+object.KafkaName())
 	}
 	return names, err
 }

@@ -158,10 +158,3 @@ func pinKafkaName(object meta.Object, name string) {
 	}
 	*field = name
 }
-
-func kafkaName(object meta.Object) string {
-	if named, ok := object.(interface{ KafkaName() string }); ok {
-		return named.KafkaName()
-	}
-	return ""
-}

@@ -206,7 +206,7 @@ func TestPrincipalIsTheSameInEveryNamespace(t *testing.T) {
 			const format = `{"metadata":{"namespace":%q,"name":"billing","resourceVersion":"1"},"spec":%s}`
 			decoded, err := home.decode(meta.KindUser, fmt.Appendf(nil, format, namespace, spec))
 			testutil.Must(t, err)
-			if got := kafkaName(decoded.object); got != want {
+			if got := decoded.object.KafkaName(); got != want {
 				t.Errorf("%s in the namespace %s is %q, want %q", spec, namespace, got, want)
 			}
 		}

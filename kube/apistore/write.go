@@ -93,11 +93,11 @@ func (s *Store) createAt(ctx context.Context, at location, givenName string, obj
 			return nil, false, err
 		}
 		holder, getErr := s.do(ctx, at, s.api.Get().AbsPath(at.path()))
-		if getErr == nil && holder.refused && kafkaName(holder.object) == kafkaName(object) {
+		if getErr == nil && holder.refused && holder.object.KafkaName() == object.KafkaName() {
 			return holder.object, false, nil // a restore is repeated, and no list has shown it this one
 		}
 		if getErr == nil {
-			return nil, !holder.ours || at.name != givenName && kafkaName(holder.object) != kafkaName(object), err
+			return nil, !holder.ours || at.name != givenName && holder.object.KafkaName() != object.KafkaName(), err
 		}
 		if !errors.Is(getErr, meta.ErrNotFound) {
 			return nil, false, getErr

@@ -4,7 +4,6 @@ package filestore
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
 	"time"
 
@@ -100,16 +99,10 @@ func claimOf(object meta.Object) string {
 	switch o := object.(type) {
 	case *meta.KafkaTopic:
 		return "topic " + strings.ReplaceAll(o.ClaimedName(), ".", "_")
-	case interface{ KafkaName() string }:
-		return string(object.ResourceKind()) + " " + o.KafkaName()
-	case *meta.KafkaBrokerConfig:
-		if o.Spec.BrokerID == nil {
-			return "brokers"
-		}
-		return fmt.Sprint("broker ", *o.Spec.BrokerID)
-	default:
-		return "" // a Secret, or none
+	case nil, *meta.Secret:
+		return ""
 	}
+	return string(object.ResourceKind()) + " " + object.KafkaName()
 }
 
 // claimName counts the resource among those that claim its name.

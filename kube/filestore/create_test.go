@@ -165,7 +165,7 @@ func TestFailedCreationIsWithdrawn(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
-	startReconciler(t, s, func(o *kube.ReconcilerOptions) { o.MaxPartitions = func() int32 { return 10 } })
+	startReconciler(t, s, func(o *kube.ReconcilerOptions) { o.Facts.MaxPartitions = 10 })
 	sized := func(name string) *meta.KafkaTopic {
 		ten := int32(10)
 		topic := meta.NewKafkaTopic(name)

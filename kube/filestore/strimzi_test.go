@@ -6,9 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kaas/kube"
 	"kaas/meta"
-	"kaas/meta/config"
 )
 
 // strimzi is a topic as it stands in manifests for the Strimzi operator, with the
@@ -45,12 +43,7 @@ func TestStrimziManifests(t *testing.T) {
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "topic.yaml"), strimzi)
 	s := openStore(t, dir)
-	startReconciler(t, s, func(o *kube.ReconcilerOptions) {
-		o.ValidateChange = func(_ string, _, overrides map[string]string) error {
-			_, err := config.ParseTopic(nil, overrides)
-			return err
-		}
-	})
+	startReconciler(t, s, nil)
 	topic := awaitReason(t, s, "my-topic", "Reconciled")
 	inForce, ok := topic.InForce()
 	want := map[string]string{

@@ -2,7 +2,6 @@ package kubetest
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -11,7 +10,9 @@ import (
 	"time"
 
 	"kaas/kube"
+	"kaas/kube/rules"
 	"kaas/meta"
+	"kaas/meta/config"
 )
 
 // Logger writes to the test's log.
@@ -74,20 +75,12 @@ func TopicManifest(name, spec string) string {
 }
 
 // StartReconciler reconciles topics until the test ends: two partitions are the
-// default, 1,000 the bound, and config keys that begin with "bad" are refused.
+// default, and 1,000 the bound.
 func StartReconciler(t *testing.T, store meta.ResourceStore, change func(*kube.ReconcilerOptions)) *kube.Reconciler {
 	t.Helper()
-	o := kube.ReconcilerOptions{
-		Store: store, Logger: Logger(t), DefaultPartitions: func() int32 { return 2 }, MaxPartitions: func() int32 { return 1000 },
-		ValidateChange: func(_ string, _, overrides map[string]string) error {
-			for key := range overrides {
-				if strings.HasPrefix(key, "bad") {
-					return errors.New("unknown topic config name: " + key)
-				}
-			}
-			return nil
-		},
-	}
+	cfg := config.DefaultBroker()
+	cfg.NumPartitions = 2
+	o := kube.ReconcilerOptions{Store: store, Logger: Logger(t), Facts: rules.Facts{Config: cfg, MaxPartitions: 1000}}
 	if change != nil {
 		change(&o)
 	}

@@ -206,16 +206,12 @@ func checkConflicts(output []*resource) {
 			r.reportf(Error, "metadata.name", "%s has the same name; remove or rename one", first.where)
 			continue
 		}
-		named, ok := r.object.(interface{ KafkaName() string })
-		if !ok {
-			continue
-		}
-		name := named.KafkaName()
+		name := r.object.KafkaName()
 		if kind == meta.KindTopic {
 			name = strings.ReplaceAll(name, ".", "_") // see meta.TopicNamesCollide
 		}
 		if first := firstWith(byKafkaName, key{kind, metadata.Namespace, cluster, name}, r); first != r {
-			r.reportf(Error, "", "its Kafka name %s conflicts with that of %s; remove one", named.KafkaName(), first.where)
+			r.reportf(Error, "", "its Kafka name %s conflicts with that of %s; remove one", r.object.KafkaName(), first.where)
 		}
 	}
 }

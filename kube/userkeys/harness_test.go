@@ -180,8 +180,6 @@ func (c *cluster) newKeeper() *Keeper { return newKeeper(c.api, testNamespace, c
 func (c *cluster) startOperator() {
 	c.operator = kube.StartUsers(kube.UserOptions{
 		Store: c.store, Logger: discard, Passwords: c.newKeeper(),
-		Check:         func(user *meta.KafkaUser) error { _, err := auth.ParseUser(user); return err },
-		CheckOverride: func(*meta.KafkaUser) error { return nil },
 	})
 	c.t.Cleanup(c.operator.Close)
 }

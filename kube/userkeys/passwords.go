@@ -16,6 +16,7 @@ import (
 	"kaas/auth"
 	"kaas/internal/limits"
 	"kaas/kube"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -50,7 +51,7 @@ func (k *Keeper) newSubject(user *meta.KafkaUser, ofSpec auth.SpecKeys) *subject
 	u.object = objectName{cmp.Or(user.Metadata.Namespace, k.namespace), path.Base(user.Metadata.Name)}
 	u.known = &knownUser{resource: user.Metadata.Name, secret: u.object, generation: user.Metadata.Generation}
 	var referenced string
-	if referenced, u.known.key, u.known.explicit = kube.PasswordSecret(user); u.known.explicit {
+	if referenced, u.known.key, u.known.explicit = rules.PasswordSecret(user); u.known.explicit {
 		u.known.secret.name = referenced
 	}
 	return u

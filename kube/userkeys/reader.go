@@ -17,7 +17,7 @@ import (
 	"kaas/internal/limits"
 	"kaas/internal/parallel"
 	"kaas/internal/vfs"
-	"kaas/kube"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -78,7 +78,7 @@ func (r *Reader) Record(uid string) *auth.KeyRecord {
 // Expected implements auth.DerivedKeys. A broker cannot read the user's Secret. If the user names
 // one, or has a mark from one, the broker counts on it until the operator reports that there is none.
 func (r *Reader) Expected(user *meta.KafkaUser) bool {
-	_, _, explicit := kube.PasswordSecret(user)
+	_, _, explicit := rules.PasswordSecret(user)
 	if !explicit && user.Metadata.Annotations[auth.RequestAnnotation] == "" {
 		return false
 	}

@@ -87,15 +87,12 @@ func ofServed(name string, partitions int32) Demand {
 
 // Of returns what a resource needs. For a topic it counts the partitions in force.
 func Of(object meta.Object) Demand {
-	d := Demand{subject{object.ResourceKind(), object.Meta().Name}, otherBytes}
+	d := Demand{subject{object.ResourceKind(), object.KafkaName()}, otherBytes}
 	switch o := object.(type) {
 	case *meta.KafkaTopic:
 		return OfTopic(o, o.Status.PartitionCount)
 	case *meta.KafkaUser:
-		d.name = o.KafkaName()
 		d.bytes = userBytes + countACLs(o)*aclBytes
-	case interface{ KafkaName() string }:
-		d.name = o.KafkaName()
 	}
 	d.bytes += contentOf(object).bytes()
 	return d

@@ -9,6 +9,11 @@ import (
 	"time"
 )
 
+// BoundError refuses a group's value for a bound that a broker's configuration can move.
+type BoundError string
+
+func (e BoundError) Error() string { return string(e) }
+
 // groupRange names a group key and the broker keys that bound it; "" is no bound. The broker's
 // own value is in the key "group." + key.
 type groupRange struct{ key, low, high string }
@@ -74,7 +79,7 @@ func checkGroup(b *Broker, parsed map[string]any) error {
 	for _, groupType := range []string{"consumer", "share", "streams"} {
 		session, heartbeat := groupType+".session.timeout.ms", groupType+".heartbeat.interval.ms"
 		if (parsed[session] != nil || parsed[heartbeat] != nil) && inForce(session) <= inForce(heartbeat) {
-			return fmt.Errorf("%s must be greater than %s", session, heartbeat)
+			return BoundError(fmt.Sprintf("%s must be greater than %s", session, heartbeat))
 		}
 	}
 	if topic, _ := parsed["errors.deadletterqueue.topic.name"].(string); strings.HasPrefix(topic, "__") {
@@ -92,11 +97,11 @@ func checkGroupRanges(b *Broker, parsed map[string]any) error {
 		switch low, high := r.bounds(b); {
 		case value >= low && value <= high:
 		case r.low == "":
-			return fmt.Errorf("%s must be less than or equal to %d", r.key, high)
+			return BoundError(fmt.Sprintf("%s must be less than or equal to %d", r.key, high))
 		case r.high == "":
-			return fmt.Errorf("%s must be greater than or equal to %d", r.key, low)
+			return BoundError(fmt.Sprintf("%s must be greater than or equal to %d", r.key, low))
 		default:
-			return fmt.Errorf("%s must be in the range %d to %d inclusive.", r.key, low, high) //nolint:staticcheck // Kafka's words
+			return BoundError(fmt.Sprintf("%s must be in the range %d to %d inclusive.", r.key, low, high))
 		}
 	}
 	return nil

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/admin/resourceapi"
 	"kaas/codec/extension"
 	"kaas/internal/limits"
 	"kaas/kube/filestore"
@@ -34,7 +33,7 @@ func (s *Session) storedResources(ctx context.Context, kind meta.Kind) ([]meta.O
 func kafkaNamesOf(objects []meta.Object) map[string]bool {
 	names := make(map[string]bool, len(objects))
 	for _, object := range objects {
-		names[resourceapi.KafkaName(object)] = true
+		names[meta.ClaimedName(object)] = true
 	}
 	return names
 }
@@ -57,7 +56,7 @@ func selectionOf(names []string) selection {
 func (s selection) has(name string) bool { return s == nil || s[name] }
 
 func (s selection) of(objects []meta.Object) []meta.Object {
-	return slices.DeleteFunc(objects, func(object meta.Object) bool { return !s.has(resourceapi.KafkaName(object)) })
+	return slices.DeleteFunc(objects, func(object meta.Object) bool { return !s.has(meta.ClaimedName(object)) })
 }
 
 // describesCopy reports whether an annotation is about one cluster's copy of a resource, such as its
@@ -92,7 +91,7 @@ func manifestOf(resource meta.Object) meta.Object {
 // printManifests begins each document with a separator, so that outputs can be joined in one file.
 func (s *Session) printManifests(objects []meta.Object) error {
 	slices.SortFunc(objects, func(a, b meta.Object) int {
-		return cmp.Or(cmp.Compare(a.ResourceKind(), b.ResourceKind()), cmp.Compare(resourceapi.KafkaName(a), resourceapi.KafkaName(b)),
+		return cmp.Or(cmp.Compare(a.ResourceKind(), b.ResourceKind()), cmp.Compare(meta.ClaimedName(a), meta.ClaimedName(b)),
 			cmp.Compare(a.Meta().Name, b.Meta().Name))
 	})
 	var out strings.Builder
@@ -101,9 +100,9 @@ func (s *Session) printManifests(objects []meta.Object) error {
 		item := string(object.ResourceKind()) + " " + object.Meta().Name
 		if other, taken := owners[item]; taken {
 			return fmt.Errorf("%s would stand for both %q and %q; give one of them a resource with another name",
-				item, other, resourceapi.KafkaName(object))
+				item, other, meta.ClaimedName(object))
 		}
-		owners[item] = resourceapi.KafkaName(object)
+		owners[item] = meta.ClaimedName(object)
 		if ready := meta.ReadyCondition(object); ready != nil && ready.Status == "False" {
 			s.notice("%s is printed as it is written, but it is not Ready: %s", item, cmp.Or(ready.Message, ready.Reason))
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 	"golang.org/x/sync/errgroup"
 
-	"kaas/admin/resourceapi"
 	"kaas/internal/limits"
 	"kaas/meta"
 	"kaas/registry/serde"
@@ -44,7 +43,7 @@ func (s *SchemaSession) ExportSchemas(ctx context.Context, names []string, versi
 	var objects []meta.Object
 	taken, resourceOf := map[string]bool{}, map[string]meta.Object{}
 	for _, resource := range stored {
-		subject := state.Canonical(resourceapi.KafkaName(resource))
+		subject := state.Canonical(meta.ClaimedName(resource))
 		taken[resource.Meta().Name], resourceOf[subject] = true, resource
 		if _, selected := subjects[subject]; version == 0 && (all || selected) {
 			objects = append(objects, resource)
@@ -124,7 +123,7 @@ func (s *SchemaSession) storedSchemas(ctx context.Context, subjects map[string]e
 	}
 	return slices.DeleteFunc(stored, func(object meta.Object) bool {
 		resource, ok := object.(*meta.KafkaSchema)
-		subject, found := subjects[state.Canonical(resourceapi.KafkaName(object))]
+		subject, found := subjects[state.Canonical(meta.ClaimedName(object))]
 		return !ok || !found || subject.ID != int(resource.Status.ID)
 	}), nil
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"kaas/admin/resourceapi"
 	"kaas/cmd/kaas/foreignconfig"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -40,7 +39,7 @@ func (s *Session) ExportTopics(ctx context.Context, names []string) error {
 	}
 	selected, stored := selectionOf(names), kafkaNamesOf(objects)
 	objects = slices.DeleteFunc(selected.of(objects), func(object meta.Object) bool {
-		return needsNoManifest(resourceapi.KafkaName(object))
+		return needsNoManifest(meta.ClaimedName(object))
 	})
 	maps.DeleteFunc(details, func(name string, detail kadm.TopicDetail) bool {
 		return !selected.has(name) || stored[name] || detail.IsInternal || needsNoManifest(name)

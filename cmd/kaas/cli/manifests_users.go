@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kaas/admin/resourceapi"
 	"kaas/auth"
 	"kaas/auth/quota"
 	"kaas/cmd/kaas/accessplan"
@@ -126,7 +125,7 @@ func (s *Session) userManifests(ctx context.Context, all wholeAccess, selected s
 		return nil, err
 	}
 	objects = append(selected.of(objects), converted...)
-	if slices.ContainsFunc(objects, func(user meta.Object) bool { return len(all.logins[resourceapi.KafkaName(user)]) > 0 }) {
+	if slices.ContainsFunc(objects, func(user meta.Object) bool { return len(all.logins[meta.ClaimedName(user)]) > 0 }) {
 		s.notice("passwords and Secrets are left out; on another cluster, set the passwords with kaas users set")
 	}
 	return objects, nil
@@ -223,14 +222,14 @@ func (s *Session) quotaManifests(ctx context.Context, quotas []quotaDescription,
 	var objects []meta.Object
 	inForce, hasResource := kafkaNamesOf(converted), map[string]bool{}
 	for _, object := range stored {
-		entity, _ := quota.ParseEntity(resourceapi.KafkaName(object)) // an invalid name is that of no quota
+		entity, _ := quota.ParseEntity(meta.ClaimedName(object)) // an invalid name is that of no quota
 		hasResource[entity.String()] = true
 		if unused || inForce[entity.String()] {
 			objects = append(objects, object)
 		}
 	}
 	for _, object := range converted {
-		if !hasResource[resourceapi.KafkaName(object)] {
+		if !hasResource[meta.ClaimedName(object)] {
 			objects = append(objects, object)
 		}
 	}

@@ -8,11 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"kaas/admin/resourceapi"
 	"kaas/auth"
 	"kaas/cmd/kaas/gitops/loss"
 	"kaas/cmd/kaas/validate"
-	"kaas/kube"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -65,14 +64,9 @@ func withoutState(manifest meta.Object) meta.Object {
 
 // nameOf returns what a resource stands for. Its metadata.name is only its place in the store.
 func nameOf(object meta.Object) Name {
-	name := object.Meta().Name
-	switch o := object.(type) {
-	case *meta.KafkaTopic:
-		name = o.ClaimedName()
-	case *meta.KafkaBrokerConfig:
+	name := meta.ClaimedName(object)
+	if o, ok := object.(*meta.KafkaBrokerConfig); ok {
 		name = meta.NewKafkaBrokerConfig(o.Spec.BrokerID).Metadata.Name
-	case interface{ KafkaName() string }:
-		name = o.KafkaName()
 	}
 	return Name{object.ResourceKind(), name}
 }
@@ -167,7 +161,7 @@ func (c *Change) adoptName(secrets map[string]bool) {
 		return
 	}
 	if user, ok := c.wanted.(*meta.KafkaUser); ok && user.Spec.Authentication["type"] == auth.TypeScramSHA512 {
-		if secret, _, explicit := kube.PasswordSecret(user); !explicit && secrets[secret] {
+		if secret, _, explicit := rules.PasswordSecret(user); !explicit && secrets[secret] {
 			user.Spec.Authentication["password"] = map[string]any{"name": secret}
 		}
 	}
@@ -244,7 +238,7 @@ func isPrunable(object meta.Object) bool {
 
 // hasOnlyCopyOfPassword reports whether the password was generated or set by a request.
 func hasOnlyCopyOfPassword(user *meta.KafkaUser) bool {
-	_, _, named := kube.PasswordSecret(user)
+	_, _, named := rules.PasswordSecret(user)
 	return user.Spec.Authentication["type"] == auth.TypeScramSHA512 && !named
 }
 
@@ -273,7 +267,7 @@ func (p *Plan) sortChanges() {
 	})
 }
 
-func setOf(object meta.Object) string { return object.Meta().Annotations[resourceapi.SetAnnotation] }
+func setOf(object meta.Object) string { return object.Meta().Annotations[rules.SetAnnotation] }
 
 // someNames lists the first few names.
 func someNames(names []Name) string {

@@ -11,7 +11,7 @@ import (
 	"kaas/auth"
 	"kaas/auth/quota"
 	"kaas/internal/text"
-	"kaas/kube"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/config"
 	"kaas/registry/serde"
@@ -177,7 +177,7 @@ func (f fields) addUser(user *meta.KafkaUser) {
 		login = auth.TypeTLS
 	}
 	f.set("authentication.type", login)
-	if name, key, explicit := kube.PasswordSecret(user); explicit {
+	if name, key, explicit := rules.PasswordSecret(user); explicit {
 		f.set("authentication.password", fmt.Sprintf("key %s of Secret %s", key, name))
 	}
 	if hasKeys(user) {

@@ -27,7 +27,7 @@ func readDir(t *testing.T, manifests ...string) *validate.Set {
 	t.Helper()
 	dir := t.TempDir()
 	testutil.Must(t, os.WriteFile(filepath.Join(dir, "all.yaml"), []byte("# manifests\n"+strings.Join(manifests, "")), 0o600))
-	set, err := validate.ReadSet(t.Context(), dir)
+	set, err := validate.ReadSet(dir)
 	testutil.Must(t, err)
 	return set
 }

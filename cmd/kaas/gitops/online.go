@@ -19,7 +19,7 @@ import (
 	"kaas/codec/extension"
 	"kaas/internal/clock"
 	"kaas/internal/limits"
-	"kaas/kube"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -251,7 +251,7 @@ func (p *Plan) keepNeededSecrets() {
 	users := map[string]string{}
 	for _, object := range p.after(p.Changes) {
 		if user, ok := object.(*meta.KafkaUser); ok {
-			if secret, _, explicit := kube.PasswordSecret(user); explicit {
+			if secret, _, explicit := rules.PasswordSecret(user); explicit {
 				users[secret] = user.KafkaName()
 			}
 		}
@@ -329,7 +329,7 @@ func linkSecrets(changes []*Change) {
 	}
 	for _, c := range changes {
 		if user, ok := c.wanted.(*meta.KafkaUser); ok {
-			name, _, _ := kube.PasswordSecret(user)
+			name, _, _ := rules.PasswordSecret(user)
 			c.secret = secrets[name]
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"kaas/internal/limits"
 	"kaas/internal/testkit/testutil"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -100,8 +101,7 @@ func TestSchemaFilesBringTheirImports(t *testing.T) {
 		if got := graph(s); got != want {
 			t.Errorf("%s:\ngot  %s\nwant %s", manifests, got, want)
 		}
-		report, err := Paths(t.Context(), []string{dir}, nil)
-		testutil.Must(t, err)
+		report := Paths([]string{dir}, nil)
 		expect(t, "validate", report, "")
 
 		var rendered, fromWindows strings.Builder
@@ -149,8 +149,7 @@ func TestFaultsOfSchemaFiles(t *testing.T) {
 	}
 	noWorkTree := files{"kafka/a.yaml": fromFile("a", "../a.json"), "a.json": "{}"}.write(t)
 	expect(t, "no work tree", readSet(t, filepath.Join(noWorkTree, "kafka")).Result(), "error: outside")
-	report, err := Paths(t.Context(), []string{"-"}, strings.NewReader(fromFile("a", "a.json")))
-	testutil.Must(t, err)
+	report := Paths([]string{"-"}, strings.NewReader(fromFile("a", "a.json")))
 	expect(t, "stdin", report, "error: standard input")
 }
 
@@ -178,8 +177,6 @@ func TestBrokerReadsNoSchemaFile(t *testing.T) {
 	t.Parallel()
 	schema := meta.NewKafkaSchema("a")
 	schema.Spec.SchemaFile = "a.avsc"
-	objects, err := reconcile(t.Context(), nil, []resource{{object: schema}}, nil)
-	testutil.Must(t, err)
-	ready := meta.ReadyCondition(objects[0])
-	has(t, "the condition", ready.Status+ready.Message, "False", "kaas apply", "kaas diff --render")
+	_, refusal := rules.Decide(rules.Facts{}, rules.Change{After: schema})
+	has(t, "the refusal", refusal.Error(), "kaas apply", "kaas diff --render")
 }

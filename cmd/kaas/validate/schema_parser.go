@@ -1,37 +1,38 @@
 package validate
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 
-	"kaas/registry"
+	"kaas/kube/rules"
+	"kaas/meta"
 	"kaas/registry/check"
 	"kaas/registry/format"
-	"kaas/registry/state"
 )
 
-// schemaParser is a manifests.Registry that stores nothing, and takes every schema that it can parse.
-// References and compatibility depend on other schemas, and are left to kaas schemas check.
-type schemaParser struct{}
-
-func (schemaParser) ApplyManifest(_ context.Context, m registry.Manifest) (registry.Registered, error) {
-	if len(m.References) > 0 {
-		return registry.Registered{}, nil
+// checkSchemaText takes every schema that can be parsed. References and compatibility depend on other
+// schemas, and are left to kaas schemas check. circle is why its references are refused, or nil.
+func (c *checker) checkSchemaText(r resource, schema *meta.KafkaSchema, circle error) {
+	if circle != nil {
+		c.addReason(r, severityError, circle.Error(), rules.InvalidSpec.Reason())
 	}
-	var result registry.Registered
-	in := format.Input{Text: m.Schema, New: true}
-	_, err := check.Parse(m.Type, in)
+	if len(schema.Spec.References) > 0 {
+		return
+	}
+	kind, in := cmp.Or(format.Type(schema.Spec.Type), format.Avro), format.Input{Text: schema.Spec.Schema, New: true}
+	_, err := check.Parse(kind, in)
+	warning := ""
 	if _, isName := errors.AsType[*format.NameError](err); isName {
-		result.Warnings = []string{fmt.Sprintf("spec.schema: %v. A registry takes it only with "+
-			"validateNewSchemas=false, or if the subject has such names already.", err)}
+		warning = fmt.Sprintf("spec.schema: %v. A registry takes it only with "+
+			"validateNewSchemas=false, or if the subject has such names already.", err)
 		in.AnyNames = true
-		_, err = check.Parse(m.Type, in)
+		_, err = check.Parse(kind, in)
 	}
-	if err != nil {
-		return registry.Registered{}, &registry.Error{Code: state.CodeInvalidSchema, Message: "spec.schema: " + err.Error()}
+	switch {
+	case err != nil:
+		c.addReason(r, severityError, "spec.schema: "+err.Error(), "InvalidSchema")
+	case warning != "":
+		c.add(r.file, r.locate(warning), severityWarning, nameOf(schema)+": "+warning)
 	}
-	return result, nil
 }
-
-func (schemaParser) Revision(string) any { return nil }

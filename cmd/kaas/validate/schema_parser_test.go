@@ -21,8 +21,7 @@ func TestSchemaManifests(t *testing.T) {
 		schema("a", "{compatability: FULL, "+text+"}"):                          "(UnresolvedField)",
 		schema("a", text) + schema("b", "{subject: a, "+text+"}"):               "KafkaSchema b: the older KafkaSchema a",
 	} {
-		report, err := Paths(t.Context(), []string{"-"}, strings.NewReader(manifests))
-		testutil.Must(t, err)
+		report := Paths([]string{"-"}, strings.NewReader(manifests))
 		var out strings.Builder
 		testutil.Must(t, report.Write(&out, false))
 		if (report.Err(true) == nil) != (want == "") || !strings.Contains(out.String(), want) {

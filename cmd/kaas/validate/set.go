@@ -40,7 +40,7 @@ type Manifest struct {
 }
 
 // ReadSet reads and checks a directory. What is wrong with its content is in Result.
-func ReadSet(ctx context.Context, dir string) (*Set, error) {
+func ReadSet(dir string) (*Set, error) {
 	info, err := os.Stat(dir)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %q: %w", dir, errors.Unwrap(err))
@@ -67,9 +67,7 @@ func ReadSet(ctx context.Context, dir string) (*Set, error) {
 		r.object.Meta().CreationTimestamp = time.Time{}
 		s.Manifests = append(s.Manifests, Manifest{r.object.Clone(), r.file, r.firstLine()})
 	}
-	if err := c.check(ctx, c.resources); err != nil {
-		return nil, err
-	}
+	c.check(c.resources)
 	return s, nil
 }
 

@@ -3,71 +3,92 @@ package validate
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
+	"kaas/admin/policy"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/registry/check"
 )
-
-// transition is what becomes of a topic or a configuration. before and after have their status.
-// One of them is nil for a creation or a deletion, and the resource of a deletion is the old one.
-type transition struct {
-	resource
-	before, after meta.Object
-}
 
 // CheckAgainst adds what a broker would refuse that has the old set in force. It makes no connection.
 // What is absent from the set counts as deleted.
 // Where errors of the old set leave in doubt what is in force, a refusal is only a warning.
 func (s *Set) CheckAgainst(ctx context.Context, old *Set) error {
-	transitions, err := s.transitionsFrom(ctx, old)
-	if err != nil {
-		return err
+	var policies policy.Set
+	if s.Config != nil {
+		policies, _ = policy.CompileAll(s.Config) // ReadSet has reported the errors
 	}
-	policies := newPolicies(s)
-	for _, t := range transitions {
-		switch {
-		case t.after == nil && len(s.unread) > 0: // its manifest may be in a file that was not read
-		case t.after != nil && s.checker.refused[t.place()]:
-		case t.after != nil && !isReady(t.after):
-			if t.after.ResourceKind() == meta.KindTopic { // only topics have rules for changes
-				s.checker.addVerdict(t.resource, t.after)
-			}
-		case t.before == nil && len(old.unread) > 0, t.before != nil && !isReady(t.before):
-			policies.check(ctx, t, severityWarning)
-		default:
-			policies.check(ctx, t, severityError)
+	oldResources, resources := old.topicsAndConfigs(), s.topicsAndConfigs()
+	inForce, refused := make([]meta.Object, len(oldResources)), map[meta.Object]bool{}
+	for i, v := range decideAll(cmp.Or(old.Config, s.Config), oldResources) {
+		inForce[i] = withStatus(oldResources[i].object, v)
+		refused[inForce[i]] = v.refusal != nil
+	}
+	earlier, stays := matchEarlier(resources, inForce), map[meta.Object]bool{}
+	for _, r := range resources {
+		before, severity := earlier[nameOf(r.object)], severityError
+		if stays[before] = true; refused[before] || before == nil && len(old.unread) > 0 {
+			severity = severityWarning
+		}
+		if !s.checker.refused[r.place()] {
+			s.checkChange(ctx, &policies, r, rules.Change{Before: before, After: r.object}, severity)
+		}
+	}
+	for i, before := range inForce {
+		// With errors, its manifest may be in a file that was not read.
+		if !stays[before] && len(s.unread) == 0 {
+			s.checkChange(ctx, &policies, oldResources[i], rules.Change{Before: before}, severityError)
 		}
 	}
 	return s.checkSchemasAgainst(ctx, old)
 }
 
-func isReady(object meta.Object) bool { return meta.ReadyCondition(object).Status == "True" }
-
-func (s *Set) transitionsFrom(ctx context.Context, old *Set) ([]transition, error) {
-	oldResources, resources := old.topicsAndConfigs(), s.topicsAndConfigs()
-	inForce, err := reconcile(ctx, cmp.Or(old.Config, s.Config), oldResources, nil)
-	if err != nil {
-		return nil, err
-	}
-	earlier := matchEarlier(resources, inForce)
-	reconciled, err := reconcile(ctx, s.Config, resources, earlier)
-	if err != nil {
-		return nil, err
-	}
-	var transitions []transition
-	stays := map[meta.Object]bool{}
-	for i, r := range resources {
-		before := earlier[nameOf(r.object)]
-		stays[before] = true
-		transitions = append(transitions, transition{r, before, reconciled[i]})
-	}
-	for i, before := range inForce {
-		if !stays[before] {
-			transitions = append(transitions, transition{oldResources[i], before, nil})
+// withStatus returns a copy of a topic or a configuration with what would be in force of it.
+func withStatus(object meta.Object, v verdict) meta.Object {
+	object = object.Clone()
+	switch o := object.(type) {
+	case *meta.KafkaTopic:
+		if v.refusal == nil {
+			o.Status = meta.KafkaTopicStatus{
+				TopicID: meta.NewUUID(), TopicName: o.KafkaName(), PartitionCount: v.Partitions, Config: v.Config,
+			}
 		}
+	case rules.ConfigResource:
+		o.ConfigStatus().Config = v.Config
 	}
-	return transitions, nil
+	return object
+}
+
+// checkChange asks the rules and the policies as a broker would. severity is that of a denial.
+func (s *Set) checkChange(ctx context.Context, policies *policy.Set, r resource, change rules.Change, severity string) {
+	add := func(severity, message string) {
+		s.checker.add(r.file, r.firstLine(), severity, nameOf(r.object)+": "+message)
+	}
+	accepted, refusal := rules.Decide(rules.Facts{Config: s.Config}, change)
+	switch {
+	case refusal == nil:
+	case refusal.Rule == rules.Unmanaged || r.object.ResourceKind() != meta.KindTopic:
+		return // the topic is meant to stay, or ReadSet has warned of it
+	case change.After == nil:
+		add(severity, "it cannot be deleted, because "+refusal.Error())
+		return
+	default:
+		s.checker.addRefusal(r, refusal)
+		return
+	}
+	question := policy.Question{Change: change, Accepted: accepted, AnyCaller: true}
+	if s.Config != nil {
+		question.Replicas = s.Config.DefaultReplicationFactor
+	}
+	switch denial, by := policies.Ask(ctx, question); denial {
+	case "":
+	case policy.NeedsCaller:
+		add(severityWarning, by.Key()+" depends on who applies this change, so only a broker can decide")
+	default:
+		add(severity, fmt.Sprintf("%s (%s)", denial, by.Key()))
+	}
 }
 
 func (s *Set) topicsAndConfigs() []resource {

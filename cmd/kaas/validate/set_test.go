@@ -29,7 +29,7 @@ func (f files) write(t *testing.T) string {
 
 func readSet(t *testing.T, dir string) *Set {
 	t.Helper()
-	s, err := ReadSet(t.Context(), dir)
+	s, err := ReadSet(dir)
 	testutil.Must(t, err)
 	return s
 }
@@ -81,7 +81,7 @@ func TestDoubtAboutCompletenessIsAnError(t *testing.T) {
 			t.Errorf("%s: %+v", about, s.Result().Findings)
 		}
 	}
-	if _, err := ReadSet(t.Context(), filepath.Join(t.TempDir(), "absent")); err == nil {
+	if _, err := ReadSet(filepath.Join(t.TempDir(), "absent")); err == nil {
 		t.Error("a missing directory was read")
 	}
 	expect(t, "an empty directory", readSet(t, t.TempDir()).Result(), "")
@@ -108,8 +108,7 @@ func TestUnrelatedYAMLIsSkipped(t *testing.T) {
 	if len(s.Manifests) != 1 || s.Manifests[0].Line != 2 || s.Config == nil || s.Config.NumPartitions != 4 {
 		t.Errorf("got %+v", s)
 	}
-	report, err := Paths(t.Context(), []string{filepath.Join(dir, "real/server.PROPERTIES"), dir}, nil)
-	testutil.Must(t, err)
+	report := Paths([]string{filepath.Join(dir, "real/server.PROPERTIES"), dir}, nil)
 	expect(t, "validate", report, "")
 }
 

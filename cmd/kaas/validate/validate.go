@@ -3,12 +3,11 @@
 // For kaas diff and kaas apply, it reads a directory as a Set.
 //
 // It has no rules of its own. Files go through the file store's parser and the broker's
-// configuration loader, and resources through the real reconcilers, on a store in memory.
+// configuration loader, and resources through kube/rules.
 package validate
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -59,7 +58,7 @@ func newChecker() *checker {
 }
 
 // Paths checks files and directories; "-" is stdin. What is wrong with them is in the report.
-func Paths(ctx context.Context, paths []string, stdin io.Reader) (*Report, error) {
+func Paths(paths []string, stdin io.Reader) *Report {
 	c := newChecker()
 	for _, path := range paths {
 		if path == "-" {
@@ -71,11 +70,9 @@ func Paths(ctx context.Context, paths []string, stdin io.Reader) (*Report, error
 	}
 	c.inlineSchemaFiles()
 	for _, resources := range byNamespace(c.resources) {
-		if err := c.check(ctx, c.withoutDuplicates(resources)); err != nil {
-			return nil, err
-		}
+		c.check(c.withoutDuplicates(resources))
 	}
-	return c.Result(), nil
+	return c.Result()
 }
 
 // Result returns the findings in the order of the files.
@@ -225,21 +222,11 @@ func (c *checker) readProperties(path string, in io.Reader) {
 	for _, w := range warnings {
 		c.add(path, place.locateProperty(w.Message), severityWarning, w.Message)
 	}
-	problems := []error{config.CheckInitialTopics(cfg.InitialTopics)}
-	for kind, expression := range policyExpressions(cfg) {
-		_, err := policy.Compile(kind, expression)
-		problems = append(problems, err)
-	}
-	for _, err := range problems {
+	_, problems := policy.CompileAll(cfg)
+	for _, err := range append(problems, config.CheckInitialTopics(cfg.InitialTopics)) {
 		if err != nil {
 			c.add(path, place.locateProperty(err.Error()), severityError, err.Error())
 		}
-	}
-}
-
-func policyExpressions(cfg *config.Broker) map[policy.Kind]string {
-	return map[policy.Kind]string{
-		policy.CreateTopic: cfg.CreateTopicPolicy, policy.AlterConfig: cfg.AlterConfigPolicy, policy.DeleteTopic: cfg.DeleteTopicPolicy,
 	}
 }
 

@@ -26,10 +26,7 @@ func TestFindingsHaveFileAndLine(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	report, err := Paths(t.Context(), []string{".", "a.yaml", "absent.yaml"}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	report := Paths([]string{".", "a.yaml", "absent.yaml"}, nil)
 	var out strings.Builder
 	if err := report.Write(&out, false); err != nil {
 		t.Fatal(err)
@@ -70,10 +67,7 @@ func TestVerdicts(t *testing.T) {
 		topic + topic: {false, false},
 		"":            {false, false},
 	} {
-		report, err := Paths(t.Context(), []string{"-"}, strings.NewReader(text))
-		if err != nil {
-			t.Fatal(err)
-		}
+		report := Paths([]string{"-"}, strings.NewReader(text))
 		if got := [2]bool{report.Err(false) == nil, report.Err(true) == nil}; got != want {
 			t.Errorf("got %v, want %v for %+v:\n%s", got, want, report.Findings, text)
 		}
@@ -89,10 +83,7 @@ func TestSettingsThatStopTheStartAreErrors(t *testing.T) {
 		if err := os.WriteFile("server.properties", []byte("num.partitions=1\n"+setting), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		report, err := Paths(t.Context(), []string{"."}, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		report := Paths([]string{"."}, nil)
 		if f := report.Findings; len(f) != 1 || f[0].Severity != severityError || f[0].Line != 2 {
 			t.Errorf("%s: %+v", setting, f)
 		}

@@ -39,7 +39,7 @@ var limitSections = []struct{ title, names string }{
 		ConsoleSchemaBytes ConsoleDifferenceLines ConsoleComparedLines ConsoleClients LagUncommittedPartitions`},
 	{"Commands", `ClientConnectTimeout ClientSecretBytes ClientDecodeBytes ClientMergeBytes SearchExpressionBytes
 		SearchFilterCost RegistryTimeout RegistryCacheBytes ClientRegistryResponseBytes ClientSchemaFileBytes
-		DecodedNesting ValidateTimeout BackupCutTime ImportFileBytes ClientMarkdownBytes ClientPlanAttempts
+		DecodedNesting BackupCutTime ImportFileBytes ClientMarkdownBytes ClientPlanAttempts
 		SchemaSearchEntries`},
 	{"Process", `HeapPercent OpenFiles OpenFilesShare FileMaps MetricsTopics DrainTimeout
 		StopTimeout ForcedExitTimeout`},

@@ -11,6 +11,7 @@ type ban struct {
 	pkg    string // import path
 	calls  []string
 	tests  bool     // in tests, too
+	only   string   // a directory tree, or "" for all
 	except []string // directory trees or files where it belongs
 	why    string
 }
@@ -28,6 +29,8 @@ var bans = []ban{
 		why: "ForTests is for tests; change a log through a partition.Edit"},
 	{pkg: "kaas/logstore", calls: []string{"ForTests"}, except: []string{"logstore/logtest"},
 		why: "ForTests is for tests"},
+	{pkg: "kaas/meta", calls: []string{"ResourceStore"}, only: "admin", except: []string{"admin/change"},
+		why: "a handler changes a resource through change.Writer"},
 	{pkg: "runtime", calls: []string{"GC"}, except: []string{"bench", "e2e", "cmd", "codec/guard.go",
 		"server/memory.go", "internal/bufpool/huge.go", "internal/testkit/testutil"},
 		why: "a full collection stalls the data path"},
@@ -49,7 +52,7 @@ func (b ban) forbids(f *sourceFile, pkg, call string) bool {
 	if pkg != b.pkg || !slices.Contains(b.calls, call) {
 		return false
 	}
-	if f.test && !b.tests {
+	if f.test && !b.tests || b.only != "" && !strings.HasPrefix(f.path, b.only+"/") {
 		return false
 	}
 	for _, tree := range b.except {
