@@ -132,7 +132,8 @@ type schedule struct {
 func (s *schedule) run() {
 	s.done = map[meta.Object]*Change{}
 	for len(s.configs) > 0 {
-		if !s.writeTopics() && !s.bridge() && !s.writeConfig() && !s.pruneEarly() {
+		if !s.writeTopics(s.overshooting()) && !s.bridge() && !s.writeConfig() &&
+			!s.writeTopics(nil) && !s.pruneEarly() {
 			for _, c := range s.configs {
 				c.Refused = "every order of the writes passes through a retention that destroys data; " +
 					"first apply the changes that keep records longer, and then the others"
@@ -197,9 +198,21 @@ func (s *schedule) safeOf(topics []*Change) (safe, unsafe []*Change) {
 	return split(topics, func(c *Change) bool { return !endangered[c.Name.Name] })
 }
 
-func (s *schedule) writeTopics() bool {
-	safe, unsafe := s.safeOf(s.topics)
-	s.topics = unsafe
+// overshooting returns the topics that would keep more with the present defaults than in the end.
+// After an interruption, the new default would count as a loss for them.
+func (s *schedule) overshooting() map[string]bool {
+	writes, topics := maps.Clone(s.done), map[string]bool{}
+	record(writes, s.topics)
+	for _, l := range loss.Find(s.plan.after(slices.Collect(maps.Values(writes))), s.final, s.defaults) {
+		topics[l.Topic] = true
+	}
+	return topics
+}
+
+func (s *schedule) writeTopics(except map[string]bool) bool {
+	later, now := split(s.topics, func(c *Change) bool { return except[c.Name.Name] })
+	safe, unsafe := s.safeOf(now)
+	s.topics = append(unsafe, later...)
 	return s.add(safe)
 }
 
