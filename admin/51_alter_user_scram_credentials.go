@@ -218,13 +218,14 @@ func (a *Admin) credentialEdit(user string, changes credentialChanges) *change.E
 		if problem := a.checkChanges(user, resource, changes); problem != nil {
 			return false, problem
 		}
+		before, _ := auth.ParseSpecKeys(resource) // keys that cannot be read do not count
 		if credential, changed := changes[mechanismSHA512]; changed {
 			auth.SetCredential(resource, credential)
 		}
 		if credential, changed := changes[mechanismSHA256]; changed {
 			auth.SetCredentialSHA256(resource, credential)
 		}
-		a.Users.MarkRequested(resource, changes[mechanismSHA512], changes[mechanismSHA256])
+		a.Users.MarkRequested(resource, before, changes[mechanismSHA512], changes[mechanismSHA256])
 		return true, nil
 	})
 	edit.Priority = changes.priority

@@ -11,6 +11,7 @@ import (
 	"kaas/admin/change"
 	"kaas/auth/quota"
 	"kaas/internal/limits"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -84,6 +85,11 @@ func entityEdit(entity quota.Entity, changes map[string]*float64) *change.Edit {
 			return nil, nil
 		}
 		resource.Spec.Config = withQuotas(resource.Spec.Config, changes)
+		isSet := make(map[string]bool, len(changes))
+		for key, value := range changes {
+			isSet[key] = value != nil
+		}
+		rules.NoteRequestedQuotas(resource, isSet)
 		return resource, nil
 	}}
 }

@@ -97,6 +97,9 @@ var kafkaWording = map[rules.Rule]struct {
 	rules.SchemasTopicDeleted: {kerr.PolicyViolation, "{cause}, and cannot be deleted while that is on"},
 	rules.Unmanaged:           {kerr.PolicyViolation, ""},
 
+	rules.OfNoSet:        {kerr.PolicyViolation, ""},
+	rules.OfOtherSet:     {kerr.PolicyViolation, ""},
+	rules.MarkedToStay:   {kerr.PolicyViolation, ""},
 	rules.InvalidSetting: {kerr.InvalidRequest, ""},
 	rules.TooManyACLs:    {kerr.PolicyViolation, ""},
 	rules.ForeignSecret:  {kerr.PolicyViolation, ""},

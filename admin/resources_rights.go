@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/registry"
+	"kaas/registry/manifests"
 )
 
 // A manifest needs the rights of the Kafka requests that would show or make its change.
@@ -237,4 +239,28 @@ func schemaRights(before, after *meta.KafkaSchema) []right {
 		needed = append(needed, subjectRight(auth.OperationDescribe, reference.Subject))
 	}
 	return needed
+}
+
+// checkFollowers refuses a new version that schemas would follow which the caller's plan cannot judge.
+func (w *manifestCall) checkFollowers(ctx context.Context, before, after *meta.KafkaSchema) error {
+	if before != nil && before.Spec.Schema == after.Spec.Schema && slices.Equal(before.Spec.References, after.Spec.References) {
+		return nil
+	}
+	if w.schemas == nil {
+		objects, err := w.writer.List(ctx, meta.KindSchema)
+		if err != nil {
+			return err
+		}
+		w.schemas = make([]*meta.KafkaSchema, 0, len(objects))
+		for _, object := range objects {
+			w.schemas = append(w.schemas, object.(*meta.KafkaSchema))
+		}
+	}
+	for _, follower := range manifests.Followers(w.schemas, after.KafkaName()) {
+		if !w.maySee(w.request, follower) {
+			return fail(kerr.TopicAuthorizationFailed, "schemas that %s may not describe import this one, so the plan cannot "+
+				"check them; it needs Describe on their subjects' topics", w.request.Session.Principal)
+		}
+	}
+	return nil
 }

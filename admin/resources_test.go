@@ -194,17 +194,17 @@ func TestResourceRefusals(t *testing.T) {
 	stale.ResourceVersion = "1"
 	for want, change := range map[string]resourceapi.Change{
 		"cannot be removed":     h.withSpec(meta.KindTopic, "t", `"partitions": 1`),
-		"at least 1":          h.withSpec(meta.KindTopic, "n", `"partitions": -1`),
+		"at least 1":            h.withSpec(meta.KindTopic, "n", `"partitions": -1`),
 		"retention.bytes":       h.withSpec(meta.KindTopic, "n", `"config": {"retention.bytes": "x"}`),
-		"belongs to the older":    h.withSpec(meta.KindTopic, "n", `"topicName": "t"`),
+		"belongs to the older":  h.withSpec(meta.KindTopic, "n", `"topicName": "t"`),
 		"unknown field":         h.withSpec(meta.KindTopic, "n", `"confg": {}`),
 		"correct the manifest":  h.withSpec(meta.KindTopic, "n", `"unresolved": ["x"]`),
 		"Too many.":             h.withSpec(meta.KindTopic, "n", `"partitions": 10`),
 		"No retention.":         h.withSpec(meta.KindTopic, "plain", `"config": {"retention.ms": 1}`),
 		"It is protected.":      h.change(meta.KindTopic, "t", "", ""),
-		"no set has created":    h.change(meta.KindTopic, "plain", "", ""),
+		"no set owns":           h.change(meta.KindTopic, "plain", "", ""),
 		"cannot be pruned":      h.change(meta.KindTopic, "offsets", "", ""),
-		"cannot grow":    h.withSpec(meta.KindTopic, "offsets", `"topicName": "__consumer_offsets", "partitions": 5`),
+		"cannot grow":           h.withSpec(meta.KindTopic, "offsets", `"topicName": "__consumer_offsets", "partitions": 5`),
 		"since it was listed":   stale,
 		"is not valid":          h.withSpec(meta.KindTopic, "a/b", ""),
 		"unknown kind":          h.withSpec("Pod", "n", ""),
@@ -227,9 +227,9 @@ func TestResourceRefusals(t *testing.T) {
 	h.mustRefuse("shop", h.withSpec(meta.KindTopic, "t", `"partitions": 2`), "a policy reads the labels")
 
 	// What is the broker's own cannot be set.
-	h.mustApply(h.change(meta.KindTopic, "plain", `, "labels": {"kaas.io/internal": "true"}, "annotations": {"kaas.io/created-by-set": "shop"}`,
+	h.mustApply(h.change(meta.KindTopic, "plain", `, "labels": {"kaas.io/internal": "true"}, "annotations": {"kaas.io/created-by-set": "forged"}`,
 		`"spec": {"partitions": 2}, "status": {"partitionCount": 77}`))
-	if text := h.storedText(meta.KindTopic, "plain"); strings.Contains(text, "shop") || strings.Contains(text, "internal") || strings.Contains(text, `Count":77`) {
+	if text := h.storedText(meta.KindTopic, "plain"); strings.Contains(text, "forged") || strings.Contains(text, "internal") || strings.Contains(text, `Count":77`) {
 		t.Errorf("the resource is %s", text)
 	}
 }
@@ -300,7 +300,7 @@ func TestResourcesKeepTheirSecrets(t *testing.T) {
 
 	for _, spec := range []string{`"authentication": {"type": "scram-sha-512"}`, ""} {
 		h.mustApply(h.withSpec(meta.KindUser, "u", spec))
-		if text := h.storedText(meta.KindUser, "u"); !strings.Contains(text, "storedKey") || strings.Contains(text, "quota-override") {
+		if text := h.storedText(meta.KindUser, "u"); !strings.Contains(text, "storedKey") || !strings.Contains(text, "quota-override") {
 			t.Errorf("after {%s} the user is %s", spec, text)
 		}
 	}

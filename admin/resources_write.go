@@ -39,6 +39,8 @@ type manifestCall struct {
 	*Admin
 	request *codec.Request
 	call    resourceapi.Write
+	// schemas are all KafkaSchemas, once checkFollowers has listed them.
+	schemas []*meta.KafkaSchema
 }
 
 // errStale says that a resource is not the one that the caller has listed.
@@ -71,7 +73,7 @@ func (a *Admin) writeResources(r *codec.Request, question []byte) (any, *failure
 	// As with old versions of CreateTopics, a call is carried out and throttled afterwards.
 	mutations := newMutationQuota(r, r.Version+1)
 	a.writer.Write(r, change.Options{
-		Source: rules.Apply, Set: w.call.Set, DryRun: w.call.DryRun, TimeoutMs: timeoutMs, Wait: ctx, Charge: mutations.charge,
+		Source: rules.Apply, Set: w.call.Set, TakeOver: w.call.TakeOver, DryRun: w.call.DryRun, TimeoutMs: timeoutMs, Wait: ctx, Charge: mutations.charge,
 	}, slices.Concat(phases[:]...)...)
 	results := make([]resourceapi.Result, len(edits))
 	for i, edit := range edits {
@@ -90,6 +92,9 @@ func (w *manifestCall) readCall(question []byte) *failure {
 	}
 	if set := w.call.Set; len(set) > maxSetBytes || strings.ContainsFunc(set, unicode.IsControl) {
 		return fail(kerr.InvalidRequest, "the name of a set has at most %d bytes, and no control character", maxSetBytes)
+	}
+	if w.call.TakeOver != "" && w.call.Set == "" {
+		return fail(kerr.InvalidRequest, "only a set can take over from another")
 	}
 	seen := make(map[[2]string]bool, len(w.call.Changes))
 	for _, c := range w.call.Changes {
@@ -121,7 +126,7 @@ func (w *manifestCall) editOf(c *resourceapi.Change) *change.Edit {
 	}
 	edit.Err = refusal.orNil()
 	edit.Apply = func(before meta.Object) (meta.Object, error) {
-		if err := w.checkOwner(c, before, manifest); err != nil || c.Prune {
+		if err := w.checkListed(c, before, manifest); err != nil || c.Prune {
 			return nil, err
 		}
 		if user, ok := manifest.(*meta.KafkaUser); ok && user.Spec.Authentication[rules.ScramField] != nil {
@@ -142,8 +147,8 @@ func (w *manifestCall) editOf(c *resourceapi.Change) *change.Edit {
 	return edit
 }
 
-// checkOwner refuses a change of a resource that is not the listed one, or is another set's.
-func (w *manifestCall) checkOwner(c *resourceapi.Change, before, manifest meta.Object) error {
+// checkListed refuses a change of a resource that is not the listed one.
+func (w *manifestCall) checkListed(c *resourceapi.Change, before, manifest meta.Object) error {
 	if before == nil {
 		if c.ResourceVersion != "" {
 			return fmt.Errorf("the resource was deleted %w", errStale)
@@ -159,13 +164,8 @@ func (w *manifestCall) checkOwner(c *resourceapi.Change, before, manifest meta.O
 			return refusal
 		}
 	}
-	switch owner := rules.SetOf(before); {
-	case c.ResourceVersion != manifestVersion(before):
+	if c.ResourceVersion != manifestVersion(before) {
 		return fmt.Errorf("the resource was created or changed %w", errStale)
-	case owner != "" && owner != w.call.Set:
-		return fail(kerr.PolicyViolation, "the set %q has created the resource, and only that set changes it", owner)
-	case owner == "" && c.Prune:
-		return fail(kerr.PolicyViolation, "no set has created the resource, so none prunes it")
 	}
 	return nil
 }
@@ -174,6 +174,9 @@ func (w *manifestCall) checkOwner(c *resourceapi.Change, before, manifest meta.O
 func (w *manifestCall) prepare(ctx context.Context, c rules.Change) error {
 	if c.Unchanged() || c.After == nil {
 		return nil
+	}
+	if schema, ok := c.After.(*meta.KafkaSchema); ok {
+		return w.checkFollowers(ctx, rules.As[*meta.KafkaSchema](c.Before), schema)
 	}
 	resource := rules.As[*meta.KafkaBrokerConfig](c.After)
 	if resource == nil {
@@ -198,6 +201,9 @@ func (w *manifestCall) resultOf(e *change.Edit) resourceapi.Result {
 	result := resourceapi.Result{Unchanged: e.Unchanged(), Effects: e.Effects}
 	if e.After != nil {
 		result.Generation = e.After.Meta().Generation
+	}
+	if w.call.DryRun && e.Before != nil && e.After != nil && !e.Unchanged() {
+		result.After, _ = json.Marshal(w.shownTo(w.request, e.After)) // it was decoded from JSON
 	}
 	if e.Trashed != nil {
 		result.Restored, _ = json.Marshal(withoutSecrets(e.Trashed)) // it was decoded from JSON

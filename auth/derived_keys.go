@@ -2,9 +2,11 @@ package auth
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"kaas/auth/scram"
 	"kaas/meta"
@@ -71,23 +73,29 @@ func (d *Directory) awaitsKeys(resource *meta.KafkaUser, user *User) bool {
 }
 
 // MarkRequested marks the keys that AlterUserScramCredentials has put into a user, so that they
-// count until its Secret is next edited. Other keys in the spec count as they did before.
-func (d *Directory) MarkRequested(resource *meta.KafkaUser, requested ...*scram.Credential) {
+// count until its Secret is next edited. Other keys in the spec count as they did in before.
+func (d *Directory) MarkRequested(resource *meta.KafkaUser, before SpecKeys, requested ...*scram.Credential) {
 	var record *KeyRecord
 	if d.options.Keys != nil {
 		record = d.options.Keys.Record(resource.Metadata.UID)
 	}
-	if record == nil && d.options.Keys != nil && isMarked(resource) && d.options.Keys.Expected(resource) {
+	sha512, sha256 := record.Counting(before)
+	counting := append(requested, sha512, sha256)
+	if record.IsRequested() {
+		keepOnly(resource, counting) // the stamp would revive the others
+	}
+	if record == nil && d.options.Keys != nil && IsMarked(resource) && d.options.Keys.Expected(resource) {
 		keepOnly(resource, requested) // the others would count once their marks are gone
 	}
 	var marks []string
-	if spec, err := ParseSpecKeys(resource); record != nil && err == nil {
-		sha512, sha256 := record.Counting(spec)
-		for _, c := range append(requested, sha512, sha256) {
-			if c != nil && !slices.Contains(marks, record.Mark(c)) {
-				marks = append(marks, record.Mark(c))
+	if spec, err := ParseSpecKeys(resource); err == nil && (spec.SHA512 != nil || spec.SHA256 != nil) {
+		atMs := max(time.Now().UnixMilli(), before.stampMs()+1)
+		for _, c := range []*scram.Credential{spec.SHA512, spec.SHA256} {
+			if record != nil && isAmong(c, counting) {
+				marks, atMs = append(marks, record.Mark(c)), max(atMs, record.RequestedAtMs+1)
 			}
 		}
+		marks = append(marks, fmt.Sprint(spec.stampPrefix(), atMs))
 	}
 	annotations := map[string]string{}
 	maps.Copy(annotations, resource.Metadata.Annotations)
@@ -98,8 +106,17 @@ func (d *Directory) MarkRequested(resource *meta.KafkaUser, requested ...*scram.
 	resource.Metadata.Annotations = annotations
 }
 
-func isMarked(resource *meta.KafkaUser) bool {
-	return resource.Metadata.Annotations[RequestAnnotation] != ""
+// IsMarked reports whether a request has set keys while the user had those of a Secret, or of an
+// earlier request. A stamp comes after the marks.
+func IsMarked(resource *meta.KafkaUser) bool {
+	marks := resource.Metadata.Annotations[RequestAnnotation]
+	return marks != "" && !strings.HasPrefix(marks, "at-")
+}
+
+func isAmong(c *scram.Credential, others []*scram.Credential) bool {
+	return c != nil && slices.ContainsFunc(others, func(other *scram.Credential) bool {
+		return KeyFingerprint(other) == KeyFingerprint(c)
+	})
 }
 
 // keepOnly removes all other keys from a user's spec.
@@ -108,16 +125,11 @@ func keepOnly(resource *meta.KafkaUser, kept []*scram.Credential) {
 	if err != nil {
 		return // an invalid spec grants nothing
 	}
-	isKept := func(c *scram.Credential) bool {
-		return c != nil && slices.ContainsFunc(kept, func(other *scram.Credential) bool {
-			return other != nil && KeyFingerprint(other) == KeyFingerprint(c)
-		})
-	}
 	delete(resource.Spec.Authentication, "scram")
-	if isKept(spec.SHA512) {
+	if isAmong(spec.SHA512, kept) {
 		SetCredential(resource, spec.SHA512)
 	}
-	if isKept(spec.SHA256) {
+	if isAmong(spec.SHA256, kept) {
 		SetCredentialSHA256(resource, spec.SHA256)
 	}
 }

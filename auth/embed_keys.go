@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"cmp"
+
 	"kaas/meta"
 )
 
@@ -31,7 +33,7 @@ func EmbedRecord(user *meta.KafkaUser, record *KeyRecord) {
 	case sha512 == nil && record == nil:
 		return
 	case sha512 == nil:
-		user.Spec.Authentication["scram"] = specOfRecord(record, sha256)
+		user.Spec.Authentication["scram"] = specOfRecord(record, cmp.Or(sha256, record.OwnSHA256.credential()))
 	case sha256 == nil && parsed.CredentialSHA256 != nil:
 		SetCredentialSHA256(user, nil)
 	}

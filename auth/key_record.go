@@ -38,6 +38,8 @@ type KeyRecord struct {
 	// OverridesDerived says that SpecKeys.Derived never count. Standalone brokers once wrote such
 	// keys into the spec, while in cluster mode they bring back a lost user's password.
 	OverridesDerived bool `json:"-"`
+
+	Requested
 }
 
 // DeriveKeyRecord returns the keys of a password, for both mechanisms and with a new salt.
@@ -53,12 +55,15 @@ func DeriveKeyRecord(password string) (*KeyRecord, error) {
 }
 
 func (r *KeyRecord) valid() bool {
-	return r != nil && r.Credential().Validate() == nil && r.Iterations <= scram.MaxIterations
+	return r != nil && r.Credential().Validate() == nil && r.Iterations <= scram.MaxIterations && r.Requested.valid()
 }
 
 // CredentialSHA256 returns nil for a record without such keys.
 func (r *KeyRecord) CredentialSHA256() *scram.Credential {
 	const size = scram.KeyBytesSHA256
+	if r.IsRequested() {
+		return r.OwnSHA256.credential()
+	}
 	if len(r.SHA256) != 2*size {
 		return nil
 	}

@@ -31,6 +31,10 @@ func (r *KeyRecord) Counting(spec SpecKeys) (sha512, sha256 *scram.Credential) {
 		switch {
 		case c == nil, spec.Derived && r.OverridesDerived:
 			return false
+		case r.IsRequested() && spec.stampMs() > 0:
+			return spec.stampMs() >= r.RequestedAtMs
+		case r.RequestedAtMs == 1 && isAmong(c, []*scram.Credential{r.Credential(), r.CredentialSHA256()}):
+			return true // they are the record's own, from before requests had stamps
 		case r.Strict:
 			return strings.Contains(spec.Marks, r.Mark(c))
 		}

@@ -20,6 +20,8 @@ type statusKeys struct {
 	} `json:"sha256"`
 	Strict bool   `json:"strict"`
 	UID    string `json:"uid"`
+	// Requests is the JSON of a Requested, as text.
+	Requests string `json:"requests"`
 }
 
 // CredentialFields returns a credential as a manifest has it.
@@ -34,10 +36,14 @@ func CredentialFields(c *scram.Credential) map[string]any {
 // Status returns status.passwordCheck for the user with this uid.
 func (r *KeyRecord) Status(uid string) map[string]any {
 	fields := CredentialFields(r.Credential())
-	if c := r.CredentialSHA256(); c != nil {
+	if c := r.CredentialSHA256(); c != nil && !r.IsRequested() {
 		fields["sha256"] = CredentialFields(c)
 	}
 	fields["strict"], fields["uid"] = r.Strict, uid
+	if r.IsRequested() || len(r.Revoked) > 0 {
+		text, _ := json.Marshal(r.Requested) // this type always encodes
+		fields["requests"] = string(text)
+	}
 	return fields
 }
 
@@ -54,7 +60,7 @@ func KeyRecordFromStatus(fields map[string]any) (r *KeyRecord, uid string) {
 		SHA256: slices.Concat(keys.SHA256.StoredKey, keys.SHA256.ServerKey),
 		Strict: keys.Strict, OverridesDerived: true,
 	}
-	if !r.valid() {
+	if keys.Requests != "" && json.Unmarshal([]byte(keys.Requests), &r.Requested) != nil || !r.valid() {
 		return nil, ""
 	}
 	return r, keys.UID

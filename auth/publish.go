@@ -69,7 +69,7 @@ func (d *Directory) publish() {
 		if e := d.holder(user); e != nil {
 			var withheld bool
 			account, withheld = e.inForce(d.options.Keys)
-			if withheld && !isMarked(e.object) { // marked keys may wait for a Secret that never comes
+			if withheld && !IsMarked(e.object) { // marked keys may wait for a Secret that never comes
 				undecided = append(undecided, e.object.Metadata.Name)
 			}
 			if e.unconfirmed != nil { // DerivedKeys.Expected may change without a signal

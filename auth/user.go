@@ -125,6 +125,11 @@ func unresolvedError(resource *meta.KafkaUser) error {
 // remarshal reads a part of spec strictly: a field that is not known is an error,
 // since a misspelt one would change who may do what.
 func remarshal(part map[string]any, into any) error {
+	for key := range part {
+		if strings.HasPrefix(key, "password") && strings.ContainsAny(key, ":= ") { // the decoder would quote it
+			return errors.New(`unknown field "password..." (write "key: value")`)
+		}
+	}
 	raw, err := json.Marshal(part)
 	if err != nil {
 		return err

@@ -58,11 +58,15 @@ func (k *SecretKeys) Load(ctx context.Context) {
 		user := users[i].(*meta.KafkaUser)
 		name, _, _ := rules.PasswordSecret(user)
 		_, err := auth.ParseSpecKeys(user)
-		if ctx.Err() != nil || user.Status.Secret != name && (err != nil || !rules.HasPassword(user)) {
+		if ctx.Err() != nil {
 			return
 		}
 		// The reconciler repeats and reports what fails.
-		if text := k.passwordOf(ctx, user); text != "" {
+		text := ""
+		if user.Status.Secret == name || err == nil && rules.HasPassword(user) {
+			text = k.passwordOf(ctx, user)
+		}
+		if text != "" {
 			_, _ = k.follow(user, name, text, true)
 		} else {
 			k.last(user)
@@ -72,15 +76,13 @@ func (k *SecretKeys) Load(ctx context.Context) {
 
 // passwordOf returns the password that the store has for a user, or "".
 func (k *SecretKeys) passwordOf(ctx context.Context, user *meta.KafkaUser) string {
-	name, key, _ := rules.PasswordSecret(user)
+	name, _, _ := rules.PasswordSecret(user)
 	secret, err := k.store.Get(ctx, meta.KindSecret, name)
 	if err != nil {
 		return ""
 	}
-	if text, ok := secret.(*meta.Secret).Value(key); ok {
-		return text
-	}
-	return ""
+	text, _ := rules.Password(user, secret.(*meta.Secret)) // the reconciler reports a refusal
+	return text
 }
 
 // Watch implements auth.DerivedKeys.
@@ -102,7 +104,7 @@ func (k *SecretKeys) Record(uid string) *auth.KeyRecord { return k.get(uid).reco
 // only its record tells whether an edit has revoked them.
 func (k *SecretKeys) Expected(user *meta.KafkaUser) bool {
 	_, _, explicit := rules.PasswordSecret(user)
-	if explicit && user.Metadata.Annotations[auth.RequestAnnotation] != "" {
+	if explicit && auth.IsMarked(user) {
 		return true
 	}
 	return k.passwordOf(context.Background(), user) != ""
@@ -117,13 +119,9 @@ func (k *SecretKeys) follow(user *meta.KafkaUser, secret, text string, strict bo
 		if record == nil {
 			record = storedRecord(user, text)
 		}
-		switch {
-		case record == nil || !record.Credential().Matches(text):
-			if record, err = auth.DeriveKeyRecord(text); err == nil {
-				record.Strict, record.OverridesDerived = strict, true
-			}
-		case record.CredentialSHA256() == nil:
-			record, err = record.WithSHA256(text)
+		var isNew bool
+		if record, isNew, err = record.Follow(text); err == nil && isNew {
+			record.Strict, record.OverridesDerived = strict, true
 		}
 	}
 	if err != nil {
@@ -132,6 +130,20 @@ func (k *SecretKeys) follow(user *meta.KafkaUser, secret, text string, strict bo
 	next := secretPassword{secret, text, record}
 	k.set(user.Metadata.UID, next)
 	return next, nil
+}
+
+// keepRequest puts the keys that a request has set into the user's record, and returns the password.
+func (k *SecretKeys) keepRequest(user *meta.KafkaUser) secretPassword {
+	known := k.last(user)
+	spec, err := auth.ParseSpecKeys(user)
+	if err != nil || known.record == nil && k.Expected(user) {
+		return known
+	}
+	if next := known.record.WithRequest(spec); next != known.record {
+		known.record = next
+		k.set(user.Metadata.UID, known)
+	}
+	return known
 }
 
 // storedRecord returns the record in a user's status, or nil. Up to v0.6.0 the spec had the keys in

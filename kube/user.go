@@ -276,23 +276,24 @@ func (r *UserReconciler) reconcile(ctx context.Context, resource string) {
 	if because != nil || !rules.HasPassword(user) {
 		r.followFormerSecret(ctx, user, &status)
 	}
-	if because != nil {
-		status.Conditions = because.conditions()
-		r.write(ctx, user, status)
-		return
-	}
 	status.Conditions = meta.Reconciled()
-	if rules.HasPassword(user) {
+	isAccepted := because == nil
+	if isAccepted && rules.HasPassword(user) {
 		var err error
-		if user, err = r.reconcilePassword(ctx, user, &status); err != nil {
-			if !errors.As(err, &because) {
-				r.failed(ctx, resource, err)
-				return
-			}
-			status.Conditions = because.conditions()
+		if user, err = r.reconcilePassword(ctx, user, &status); err != nil && !errors.As(err, &because) {
+			r.failed(ctx, resource, err)
+			return
 		}
 	}
-	reportHiddenQuotas(user, &status.Conditions[0])
+	if r.options.Passwords == nil {
+		r.options.Keys.keepRequest(user).report(user, &status)
+	}
+	if because != nil {
+		status.Conditions = because.conditions()
+	}
+	if isAccepted {
+		reportHiddenQuotas(user, &status.Conditions[0])
+	}
 	for _, flaw := range accepted.Flaws {
 		reportFlaw(flaw, &status.Conditions[0])
 	}

@@ -32,6 +32,8 @@ func (r *UserReconciler) reconcilePassword(ctx context.Context, user *meta.Kafka
 		case last.secret == name:
 			status.Conditions = ready("True", "Reconciled", fmt.Sprintf("Secret %s is missing; the last password stays in force", name))
 			return user, nil
+		case last.record.IsRequested():
+			return user, nil
 		case user.Spec.Authentication["scram"] != nil: // set by an admin request, or by hand
 			if last.record != nil {
 				keys.set(user.Metadata.UID, secretPassword{})
@@ -57,7 +59,7 @@ func (r *UserReconciler) reconcilePassword(ctx context.Context, user *meta.Kafka
 	if err != nil {
 		return user, &refusal{"InvalidSpec", err.Error()}
 	}
-	if requested, _ := password.record.Counting(spec); requested != nil {
+	if requested, _ := password.record.Counting(spec); requested != nil || password.record.IsRequested() {
 		status.Conditions = ready("True", "Reconciled", fmt.Sprintf(
 			"the password was set by an admin request; Secret %s still holds another one, which is no longer valid", name))
 	}
@@ -73,12 +75,12 @@ func (r *UserReconciler) followFormerSecret(ctx context.Context, user *meta.Kafk
 		}
 		return
 	}
-	name, key, _ := rules.PasswordSecret(user)
+	name, _, _ := rules.PasswordSecret(user)
 	secret := r.secrets[name]
 	if secret == nil || status.Secret != name {
 		return
 	}
-	if text, ok := secret.Value(key); ok && text != "" {
+	if text, refusal := rules.Password(user, secret); refusal == nil {
 		// After an error the password is the former one. An accepted spec reports that error.
 		previous := r.options.Keys.last(user).record
 		password, err := r.options.Keys.follow(user, name, text, true)

@@ -213,7 +213,9 @@ func TestPasswordFromASecret(t *testing.T) {
 	if _, err := h.store.Patch(t.Context(), meta.KindUser, "u", []byte(`{"spec":{"quotas":{"producerByteRate":1}}}`)); err != nil {
 		t.Fatal(err)
 	}
-	u = h.await("u", "reconciled after the rotation", func(u *meta.KafkaUser) bool { return reason(u) == "Reconciled" && u.Spec.Quotas["producerByteRate"] != nil })
+	u = h.await("u", "reconciled after the rotation", func(u *meta.KafkaUser) bool {
+		return reason(u) == "Reconciled" && u.Spec.Quotas["producerByteRate"] != nil
+	})
 	if !accepts(u, "rotated") {
 		t.Errorf("%+v", u)
 	}
@@ -279,12 +281,13 @@ func TestGeneratedPassword(t *testing.T) {
 	})
 	override("null")
 	h.await("u", "with a Secret that does not fit", saysStale)
-	// Without those keys, the Secret's password is in force again.
+	// Without those keys, the Secret's password stays revoked.
 	if _, err := h.store.Patch(t.Context(), meta.KindUser, "u", []byte(`{"spec":{"authentication":{"scram":null}}}`)); err != nil {
 		t.Fatal(err)
 	}
-	h.await("u", "with keys again", func(now *meta.KafkaUser) bool {
-		return accepts(now, password)
+	h.await("u", "with the request's keys in its status", func(now *meta.KafkaUser) bool {
+		return now.Spec.Authentication["scram"] == nil && now.Status.ObservedGeneration == now.Metadata.Generation &&
+			saysStale(now) && !accepts(now, password)
 	})
 	if after, err := os.ReadFile(path); err != nil || string(after) != string(before) {
 		t.Error("the Secret was written again", err)

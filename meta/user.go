@@ -53,6 +53,9 @@ const UserAnnotation = "kaas.io/user"
 // over spec.quotas, as kafka-configs writes them: producer_byte_rate=1048576,request_percentage=50.
 const QuotaOverrideAnnotation = "kaas.io/quota-override"
 
+// SetAnnotation names the set of manifests that owns a resource. Only that set can change or prune it.
+const SetAnnotation = "kaas.io/created-by-set"
+
 // Secret is Kubernetes' Secret, as far as kaas reads it. It has neither spec nor
 // status.
 type Secret struct {

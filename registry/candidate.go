@@ -30,6 +30,8 @@ type Request struct {
 	Sender    format.Sender
 	// Tags count only in a registration.
 	Tags TagChanges
+
+	byManifest bool
 }
 
 // ErrMissingReference is wrapped by the error for a reference that is not registered yet.

@@ -20,12 +20,16 @@ func (s *Service) deleteIn(ctx context.Context, c Caller, change state.Change) (
 		}
 		s.audit(entry, err)
 	}()
-	if _, change.Subject, err = s.currentFor(ctx, c, auth.OperationDelete, change.Subject); err != nil {
+	var image *state.Image
+	if image, change.Subject, err = s.currentFor(ctx, c, auth.OperationDelete, change.Subject); err != nil {
 		return result, err
 	}
 	// JSON would turn such a name into that of another subject.
 	if !utf8.ValidString(change.Subject) {
 		return result, checkScope(change.Subject)
+	}
+	if err := s.ownerOf(change.Subject).checkDeletion(image, change); err != nil {
+		return result, err
 	}
 	return s.submit(ctx, change)
 }

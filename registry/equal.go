@@ -163,8 +163,13 @@ const (
 
 func (c *candidate) closeness(own form, s *state.Schema, how search) (closeness, error) {
 	inlined := len(c.Content.References) == 0 && len(s.References) > 0 && s.Type == format.Avro
-	if s.Type != c.Content.Type || !inlined && !sameReferences(s.Context, s.References, c.Content.References) {
+	if s.Type != c.Content.Type {
 		return different, nil
+	}
+	if !inlined && !sameReferences(s.Context, s.References, c.Content.References) {
+		if same, err := c.hasSameImports(s); !same {
+			return different, err
+		}
 	}
 	stored, err := c.storedKeys(s)
 	if err != nil {
@@ -186,4 +191,36 @@ func (c *candidate) closeness(own form, s *state.Schema, how search) (closeness,
 		return sameMessages, nil
 	}
 	return different, nil
+}
+
+// hasSameImports reports whether a stored schema imports equal schemas under the same names as the
+// request, from whichever subjects. A manifest chooses those subjects, while a serializer registers each
+// import under its name and could add no version. Elsewhere other references make another schema, as in
+// Confluent's registry.
+func (c *candidate) hasSameImports(s *state.Schema) (bool, error) {
+	if !c.meetsManifest() {
+		return false, nil
+	}
+	closure, missing := c.image.Closure(s.Context, s.References)
+	if missing != nil || len(closure) != len(c.closure) {
+		return false, nil
+	}
+	sent := make(map[string]*state.Schema, len(closure))
+	for _, resolved := range c.closure {
+		sent[resolved.Name] = resolved.Version.Schema
+	}
+	for _, resolved := range closure {
+		if sent[resolved.Name] == nil {
+			return false, nil
+		}
+		own, err := c.storedKeys(sent[resolved.Name])
+		if err != nil {
+			return false, err
+		}
+		stored, err := c.storedKeys(resolved.Version.Schema)
+		if err != nil || *own == (state.Keys{}) || own.Content != stored.Content { // without keys it cannot be parsed
+			return false, err
+		}
+	}
+	return true, nil
 }

@@ -29,7 +29,7 @@ const staleAttempts = 200
 
 // Register adds a version to a subject, unless it has the schema.
 func (s *Service) Register(ctx context.Context, c Caller, r Request) (Registration, error) {
-	registration, err := s.register(ctx, c, r, false)
+	registration, err := s.register(ctx, c, r)
 	if err != nil || registration.Added {
 		s.auditRegistration(c, r.Subject, registration, err)
 	}
@@ -46,9 +46,7 @@ func (s *Service) auditRegistration(c Caller, subject string, r Registration, er
 
 var errUnknownSchema = errors.New("the subject does not have the schema")
 
-func (s *Service) register(
-	ctx context.Context, c Caller, r Request, byManifest bool,
-) (result Registration, err error) {
+func (s *Service) register(ctx context.Context, c Caller, r Request) (result Registration, err error) {
 	if err := s.checkRequest(c, auth.OperationWrite, r); err != nil {
 		return result, err
 	}
@@ -58,7 +56,7 @@ func (s *Service) register(
 	ctx, cancel := context.WithTimeout(ctx, limits.RegistryRequestTime)
 	defer cancel()
 
-	g := &registering{worker: s.newWorker(ctx), caller: c, request: r, byManifest: byManifest}
+	g := &registering{worker: s.newWorker(ctx), caller: c, request: r}
 	defer g.close()
 	g.held = s.memory.changes.Hold()
 	defer g.held.Release()
@@ -86,10 +84,9 @@ func (s *Service) register(
 // registering is a registration in progress. It has nothing parsed while it waits.
 type registering struct {
 	*worker
-	caller     Caller
-	request    Request
-	byManifest bool
-	hasTurn    bool
+	caller  Caller
+	request Request
+	hasTurn bool
 
 	// These are set by propose.
 	change   state.Change
@@ -107,7 +104,7 @@ func (g *registering) propose(image *state.Image) (known *state.Version, err err
 		if c, known, err = g.prepare(g.caller, g.request); err != nil || known != nil {
 			return err
 		}
-		change, warnings, err := c.judge(g.byManifest)
+		change, warnings, err := c.judge()
 		if err == nil {
 			err = g.countChange(change.Content)
 		}
@@ -123,7 +120,7 @@ func (g *registering) propose(image *state.Image) (known *state.Version, err err
 // text or its metadata, and printing can make it longer.
 func (g *registering) countChange(content *state.Content) error {
 	bytes := len(content.Text)
-	if !g.byManifest {
+	if !g.request.byManifest {
 		bytes = max(bytes-len(g.request.Content.Text), 0)
 	}
 	contract, err := contractBytes(*content)
@@ -229,8 +226,8 @@ func (c *candidate) findRegistered() (*state.Version, error) {
 }
 
 // judge returns the change for the leader, if the candidate may become a new version.
-func (c *candidate) judge(byManifest bool) (change state.Change, warnings []string, err error) {
-	if err := c.checkPermitted(byManifest); err != nil {
+func (c *candidate) judge() (change state.Change, warnings []string, err error) {
+	if err := c.checkPermitted(); err != nil {
 		return change, nil, err
 	}
 	change = state.Change{
@@ -274,18 +271,18 @@ func (c *candidate) incompatible(problems []string) error {
 		"at the level %s. %s", c.Subject, c.config.Level, strings.Join(problems, " "))
 }
 
-func (c *candidate) checkPermitted(byManifest bool) error {
+// meetsManifest reports whether somebody else asks about a subject that has a manifest.
+func (c *candidate) meetsManifest() bool { return !c.byManifest && c.ownerOf(c.Subject).Name != "" }
+
+func (c *candidate) checkPermitted() error {
 	if c.notNew != nil {
 		return c.notNew
 	}
 	if refusal := c.image.CheckRegistration(c.Subject, c.Version, c.ID != nil); refusal != nil {
 		return refused(refusal)
 	}
-	if c.options.ManifestOf != nil && !byManifest {
-		if name := c.options.ManifestOf(c.Subject); name != "" {
-			return refuse(state.CodeNotPermitted, "Subject '%s' belongs to the KafkaSchema %q. "+
-				"Change the schema in that manifest, or remove the manifest.", c.Subject, name)
-		}
+	if c.meetsManifest() {
+		return c.ownerOf(c.Subject).refuse(c.Subject, "the schema")
 	}
 	if c.ID != nil {
 		return c.require(c.caller, auth.OperationAlterConfigs, "")

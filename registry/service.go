@@ -65,8 +65,8 @@ type Options struct {
 	Audit func(Change)
 	// Memory counts the image, the cache of parsed schemas and requests in progress.
 	Memory *budget.Share
-	// ManifestOf returns the name of the KafkaSchema that has this subject, or "".
-	ManifestOf func(subject string) string
+	// OwnerOf returns the KafkaSchema that has this subject.
+	OwnerOf func(subject string) Owner
 }
 
 // Service is safe for concurrent use. Its methods return errors of the type *Error. What they

@@ -267,8 +267,8 @@ func TestAChainOfReferencesHasALimit(t *testing.T) {
 func TestManifests(t *testing.T) {
 	var audited []string
 	s, ctx := memregistry.New(registry.Options{
-		ManifestOf: func(subject string) string { return map[string]string{"s": "orders"}[subject] },
-		Audit:      func(c registry.Change) { audited = append(audited, c.Action) },
+		OwnerOf: func(subject string) registry.Owner { return map[string]registry.Owner{"s": {Name: "orders"}}[subject] },
+		Audit:   func(c registry.Change) { audited = append(audited, c.Action) },
 	}).Service, t.Context()
 	apply := func(schema, level string, want registry.Registered) {
 		t.Helper()
@@ -306,4 +306,22 @@ func TestManifests(t *testing.T) {
 	}
 	register(t, s, "f", `{"type":"fixed","name":"F","size":1}`)
 	expect(t, 0, code(s.ApplyManifest(ctx, referrer)))
+}
+
+func TestLevelOfAManifestEndsWithItsLine(t *testing.T) {
+	owner := registry.Owner{Name: "orders", Version: 1}
+	s := memregistry.New(registry.Options{OwnerOf: func(string) registry.Owner { return owner }}).Service
+	apply := func(schema, level string) int {
+		owner.Compatibility = level
+		return code(s.ApplyManifest(t.Context(), registry.Manifest{Subject: "s", Schema: schema, Compatibility: level}))
+	}
+	expect(t, 0, apply(`"int"`, "NONE"))
+	expect(t, state.CodeNotPermitted, code(0, s.SetConfig(t.Context(), trusted, "s", level("FULL"))))
+	expect(t, state.CodeNotPermitted, code(s.DeleteSubject(t.Context(), trusted, "s", false)))
+	expect(t, 0, apply(`"int"`, ""))
+	expect(t, state.CodeIncompatible, apply(`"string"`, ""))
+
+	// A level that a request has set is not the manifest's to end.
+	testutil.Must(t, s.SetConfig(t.Context(), trusted, "s", level("NONE")))
+	expect(t, 0, apply(`"string"`, ""))
 }

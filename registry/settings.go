@@ -90,6 +90,10 @@ const (
 
 // SetConfig changes the fields that the patch has.
 func (s *Service) SetConfig(ctx context.Context, c Caller, subject string, patch state.Patch) error {
+	return s.setConfig(ctx, c, subject, patch, s.ownerOf(subject))
+}
+
+func (s *Service) setConfig(ctx context.Context, c Caller, subject string, patch state.Patch, owner Owner) error {
 	patch = maps.Clone(patch)
 	values, refusal := state.Config{}.Patched(patch)
 	level, levelErr := check.ParseLevel(values.Level)
@@ -108,6 +112,9 @@ func (s *Service) SetConfig(ctx context.Context, c Caller, subject string, patch
 			if value != "" {
 				patch[field] = quoted(value)
 			}
+		}
+		if err := owner.checkSettings(subject, patch); err != nil {
+			return err
 		}
 		if values.Alias != "" {
 			if err := checkSubject(state.Qualify(state.ContextOf(subject), values.Alias)); err != nil {
@@ -141,7 +148,7 @@ func quoted(text string) json.RawMessage { return json.RawMessage(`"` + text + `
 
 // describePatch names the fields for the audit log. Only the level's value is shown.
 func describePatch(patch state.Patch, level check.Level) string {
-	fields := slices.Sorted(maps.Keys(patch))
+	fields := slices.DeleteFunc(slices.Sorted(maps.Keys(patch)), func(f string) bool { return f == LevelMark || f == PolicyMark })
 	if i := slices.Index(fields, LevelField); i >= 0 && level != "" {
 		fields[i] = string(level)
 	}
@@ -150,7 +157,9 @@ func describePatch(patch state.Patch, level check.Level) string {
 
 // DeleteConfig returns the configuration that the subject had.
 func (s *Service) DeleteConfig(ctx context.Context, c Caller, subject string) (*state.Config, error) {
-	result, err := s.alter(ctx, c, state.Change{Action: state.DeleteConfig, Subject: subject}, "", nil)
+	result, err := s.alter(ctx, c, state.Change{Action: state.DeleteConfig, Subject: subject}, "", func() error {
+		return s.ownerOf(subject).checkSettings(subject, state.Patch{LevelField: {}, policyField: {}})
+	})
 	return result.Config, err
 }
 

@@ -83,11 +83,16 @@ func (m *standaloneMode) openResources(_ context.Context, s *Server) (_ resource
 	}
 	s.onStop("the resource store", bounded(limits.StopStepTimeout, m.files.Close))
 	resourceMetrics(s.registry, m.files)
+	bin.Departed = m.files.DepartedTopics
+	var store meta.ResourceStore = m.files
+	if s.wrapResources != nil {
+		store = s.wrapResources(store)
+	}
 	return resourceSetup{
-		resources: m.files,
+		resources: store,
 		trash:     bin, vetRemoval: vetRemoval, checkAutoCreation: m.checkAutoCreation,
 		backend: change.Files{
-			Storage: change.Storage{Store: m.files, Trash: standaloneTrash{topicRecords{s.store, bin}, m.files}, CheckWrite: m.files.CheckWrite},
+			Storage: change.Storage{Store: store, Trash: standaloneTrash{topicRecords{s.store, bin}, m.files}, CheckWrite: m.files.CheckWrite},
 			Dir:     dir, Configs: m.files,
 		},
 	}, nil

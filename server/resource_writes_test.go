@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kaas/admin/resourceapi"
-	"kaas/cluster/trash"
 	"kaas/codec/extension"
 	"kaas/internal/testkit/testutil"
 	"kaas/kube/filestore"
@@ -157,7 +156,7 @@ func TestCreationAfterACrashInAPrune(t *testing.T) {
 			c.end()
 
 			// The store deletes the manifest, and no broker gets to write the trash entry.
-			files, err := filestore.Open(filestore.Options{Dir: c.resourcesDir, Logger: obs.Discard(), NoNotify: true})
+			files, err := filestore.Open(filestore.Options{Dir: c.resourcesDir(), Logger: obs.Discard(), NoNotify: true})
 			testutil.Must(t, err)
 			pruned, err := files.Get(t.Context(), meta.KindTopic, "orders")
 			testutil.Must(t, err)
@@ -165,18 +164,17 @@ func TestCreationAfterACrashInAPrune(t *testing.T) {
 
 			c = startIn(t, dir, "topic.trash.retention.ms=0")
 			got := c.write("shop", false, orders)[0]
-			if got.Error == nil || !errors.Is(got.Error, kerr.TopicAlreadyExists) {
-				t.Fatalf("the creation gives %+v", got)
-			}
-			// The remedy that the refusal names brings the record back.
-			switch message := got.Error.Message; {
-			case strings.Contains(message, "kaas trash restore"):
-				testutil.Must(t, c.askTrash(trash.Restore, "orders"))
-			case strings.Contains(message, "put its manifest back"):
+			switch {
+			case name == "another topic":
+				if got.Error != nil {
+					t.Fatalf("the creation gives %v", got.Error)
+				}
+			// The manifests may be incomplete, so the start has set nothing aside.
+			case got.Error != nil && strings.Contains(got.Error.Message, "put its manifest back"):
 				testutil.Must(t, os.WriteFile(c.manifest("orders"), orders.Object, 0o600))
 				c.rescan()
 			default:
-				t.Fatalf("the refusal names no remedy: %s", message)
+				t.Fatalf("the creation gives %+v", got)
 			}
 			c.awaitTopic("orders", id, 1)
 		})

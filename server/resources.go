@@ -13,9 +13,6 @@ func (s *Server) startResources(ctx context.Context) (err error) {
 	if s.resourceSetup, err = s.mode.openResources(ctx, s); err != nil {
 		return err
 	}
-	if s.wrapResources != nil {
-		s.resources = s.wrapResources(s.resources)
-	}
 	s.security = newDynamicSecurity(s)
 	return s.countResources(ctx)
 }

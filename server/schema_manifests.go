@@ -8,9 +8,6 @@ import (
 	"kaas/registry/manifests"
 )
 
-// manifestOf is registry.Options.ManifestOf. It may be called before startSchemaManifests.
-func (s *Server) manifestOf(subject string) string { return s.manifestSubjects.ManifestOf(subject) }
-
 // startSchemaManifests also runs with the registry off, so that the status of a KafkaSchema says so.
 func (s *Server) startSchemaManifests(ctx context.Context) error {
 	o := manifests.Options{

@@ -57,7 +57,7 @@ func (s *Server) newSchemas() schemacheck.Validator {
 	if !s.servesSchemas() {
 		return nil
 	}
-	o := registry.Options{Log: s.schemaLog, Logger: s.logger, Memory: s.memory.Schemas, ManifestOf: s.manifestOf, Audit: s.auditSchemaChange}
+	o := registry.Options{Log: s.schemaLog, Logger: s.logger, Memory: s.memory.Schemas, OwnerOf: s.manifestSubjects.OwnerOf, Audit: s.auditSchemaChange}
 	if s.config.EnforcesACLs() {
 		o.Authorizer = s.console.authorizer
 	}

@@ -237,8 +237,9 @@ func TestRequestedPasswordWaitsForItsMissingSecret(t *testing.T) {
 	awaitReason("SecretNotFound")
 	user := s.user().Clone().(*meta.KafkaUser) // a request for the other mechanism removes the marks
 	other := scram.FromSaltedPasswordSHA256(make([]byte, 32), []byte("sixteen-byte-salt"), 4096)
+	before, _ := auth.ParseSpecKeys(user)
 	auth.SetCredentialSHA256(user, other)
-	s.users.MarkRequested(user, other)
+	s.users.MarkRequested(user, before, other)
 	if keys, err := auth.ParseSpecKeys(user); err != nil || keys.SHA512 != nil || keys.SHA256 == nil {
 		t.Errorf("after a request for SCRAM-SHA-256, the spec has %+v, %v", keys, err)
 	}

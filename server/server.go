@@ -74,7 +74,7 @@ type Server struct {
 	// certificates watches those of all components. kubernetes is nil outside cluster mode.
 	certificates *expiry.Monitor
 	kubernetes   Kubernetes
-	// wrapResources lets a test intercept calls to the resource store.
+	// wrapResources lets a test intercept calls to a standalone broker's resource store.
 	wrapResources func(meta.ResourceStore) meta.ResourceStore
 
 	// mountOf is systemMount, except in tests.
@@ -178,11 +178,12 @@ func (s *Server) Start(ctx context.Context) error {
 		s.checkSettingsEarly,
 		s.refuseEmptyVolume,
 		s.startStore,
-		s.checkSettings,
+		s.checkSettingsOfHome,
 		s.compareStandalone,
 		s.startProfiling,
 		s.startResources,
 		s.startReconcilers,
+		s.checkSettings,
 		s.startQuotaReconciler,
 		s.startUsers,
 		s.startUserReconciler,

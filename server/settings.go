@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"kaas/internal/limits"
 	"kaas/internal/vfs"
 	"kaas/logstore/layout"
+	"kaas/meta/config"
 	"kaas/meta/settingsfile"
 )
 
@@ -33,7 +35,7 @@ func (s *Server) home() string {
 
 // checkSettingsEarly refuses a start before it changes a log directory. Only the log store or the
 // pool can tell which directory is the home and which has failed, so unclear cases wait for
-// checkSettings.
+// checkSettingsOfHome.
 func (s *Server) checkSettingsEarly(context.Context) error {
 	if !s.keepsData() {
 		return nil
@@ -44,7 +46,7 @@ func (s *Server) checkSettingsEarly(context.Context) error {
 		if errors.Is(err, settingsfile.ErrDamaged) {
 			refusals = append(refusals, err)
 		} else if last != nil {
-			refusals = append(refusals, s.refuseWeaker(dir, last))
+			refusals = append(refusals, s.refuseWeakerEarly(dir, last))
 		}
 	}
 	if len(refusals) != 1 {
@@ -53,7 +55,28 @@ func (s *Server) checkSettingsEarly(context.Context) error {
 	return refusals[0]
 }
 
-// checkSettings comes before a topic has a configuration, so nothing has expired yet.
+// checkSettingsOfHome comes before the resources are opened.
+func (s *Server) checkSettingsOfHome(context.Context) error {
+	if !s.keepsData() {
+		return nil
+	}
+	last, err := settingsfile.Read(vfs.VolumeAt(vfs.OS, s.home()), s.home())
+	return cmp.Or(err, s.refuseWeakerEarly(s.home(), last))
+}
+
+// refuseWeakerEarly waits for checkSettings if a KafkaBrokerConfig may hold every setting that is absent.
+func (s *Server) refuseWeakerEarly(dir string, last settingsfile.Record) error {
+	for _, line := range weakenedSettings(last, s.config) {
+		name, _, _ := strings.Cut(line, "=")
+		if key := config.BrokerKey(name); key == nil || !key.Changeable() {
+			return s.refuseWeaker(dir, last)
+		}
+	}
+	return nil
+}
+
+// checkSettings comes when the dynamic configuration is known. No topic has its configuration yet, so
+// nothing has expired.
 func (s *Server) checkSettings(context.Context) error {
 	if !s.keepsData() {
 		return nil

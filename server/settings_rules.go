@@ -107,7 +107,9 @@ func confirmsChange(last settingsfile.Record, b *config.Broker, key string) bool
 	if key == settingsfile.ListenersKey {
 		return !b.ListenersAbsent
 	}
-	if b.IsSet(key) {
+	_, forAll := b.DynamicValues(config.ForCluster)[key]
+	_, forThis := b.DynamicValues(config.ForBroker)[key]
+	if b.IsSet(key) || forAll || forThis {
 		return true
 	}
 	set := setSynonyms(b, key)

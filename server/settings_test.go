@@ -207,6 +207,19 @@ func TestStartWithoutItsKeysIsRefused(t *testing.T) {
 	startIn(t, home+","+other).end()
 }
 
+func TestRetentionMovesIntoAResource(t *testing.T) {
+	t.Parallel()
+	home := t.TempDir()
+	startIn(t, home, "log.retention.ms=-1").end()
+	const manifest = "apiVersion: kaas.io/v1alpha1\nkind: KafkaBrokerConfig\nmetadata: {name: defaults}\n" +
+		"spec: {config: {log.retention.ms: -1}}\n"
+	if _, err := tryStart(t, loadConfig(t, "log.dirs="+home)); err == nil {
+		t.Fatal("a start without the key has shortened the retention")
+	}
+	testutil.Must(t, os.WriteFile(filepath.Join(home, "resources/defaults.yaml"), []byte(manifest), 0o644))
+	startIn(t, home).end()
+}
+
 func TestSettingsHoldInBothModes(t *testing.T) {
 	f := newFakeCluster(t)
 	startIn(t, f.dir, strongSettings...).end()

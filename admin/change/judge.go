@@ -47,7 +47,7 @@ func (c *call) judgeAll(edits []*Edit) {
 	}
 	for _, e := range edits {
 		e.claim.End(false) // of an attempt that met a conflict
-		e.Result = Result{Change: rules.Change{Source: c.Source, Set: c.Set}}
+		e.Result = Result{Change: rules.Change{Source: c.Source, Set: c.Set, TakeOver: c.TakeOver}}
 		if e.Err = a.judge(e); e.Err == nil && !e.Unchanged() {
 			a.take(e)
 		}

@@ -41,9 +41,9 @@ type Writer struct {
 // Options are what the edits of one call share.
 type Options struct {
 	Source rules.Source
-	// Set is the name of the set of manifests, for rules.Apply.
-	Set    string
-	DryRun bool
+	// Set and TakeOver are those of rules.Change.
+	Set, TakeOver string
+	DryRun        bool
 	// TimeoutMs is the request's, or 0. It bounds the calls of an API server.
 	TimeoutMs int32
 	// Wait ends the wait for the effects. If it is nil, that wait lasts a moment.

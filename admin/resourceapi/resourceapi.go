@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 
 	"kaas/codec/extension"
+	"kaas/kube/rules"
 	"kaas/meta"
 )
 
@@ -38,8 +39,11 @@ type Page struct {
 // would leave the resources. So a dry run must have a resource in the same call as the prune that frees
 // its name in Kafka, and a user in the same call as its new Secret.
 type Write struct {
-	// Set is the name of the set of manifests. Without one, nothing can be pruned or restored.
+	// Set is the name of the set of manifests. It adopts the resources of no set that it writes.
+	// Without one, nothing can be pruned.
 	Set string `json:"set"`
+	// TakeOver names another set, whose resources become this one's when they are written.
+	TakeOver string `json:"takeOver,omitempty"`
 	// DryRun makes every check and writes nothing. It does not ask Kubernetes' admission policies.
 	DryRun    bool     `json:"dryRun,omitempty"`
 	TimeoutMs int32    `json:"timeoutMs"`
@@ -54,13 +58,11 @@ type Change struct {
 	// with Conflict if the resource is no longer the one that was compared. A list gives a version
 	// that a new status does not change, so after a Conflict the caller must list and compare again.
 	ResourceVersion string `json:"resourceVersion,omitempty"`
-	// Object is the manifest, without a status. The broker sets rules.SetAnnotation at a creation, and keeps
-	// what is its own and not the manifest's, such as a topic's id and a user's password.
+	// Object is the manifest, without a status. rules.Facts.Merge says what the broker keeps because it
+	// is not the manifest's, such as a topic's id and a user's password.
 	//
 	// Annotations below kaas.io/ and the labels that kaas sets are ignored in a manifest. It is
-	// refused if it asks for a topic id or has a quota override. An update removes kaas.io/quota-override,
-	// so that spec.quotas is in force. If the manifest omits them, it keeps a broker's sensitive keys,
-	// a topic's mirror.* keys, and a user's SCRAM keys unless the type of its login changes.
+	// refused if it asks for a topic id or has a quota override.
 	Object json.RawMessage `json:"object,omitempty"`
 	// Prune deletes the resource, and needs ResourceVersion. A topic goes to the trash.
 	Prune bool `json:"prune,omitempty"`
@@ -80,8 +82,9 @@ type Result struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 	// Restored is set if a topic comes back from the trash, and holds its manifest from there.
 	Restored json.RawMessage `json:"restored,omitempty"`
-	// Effects are the consequences that the manifests do not show, as sentences.
-	Effects []string `json:"effects,omitempty"`
+	// After is the resource that a dry run would store in place of another, as a list shows it.
+	After   json.RawMessage `json:"after,omitempty"`
+	Effects []rules.Effect  `json:"effects,omitempty"`
 	// Generation is the one that the status must have observed for its Ready condition to count.
 	Generation int64 `json:"generation,omitempty"`
 }

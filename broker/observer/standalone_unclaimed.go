@@ -55,8 +55,16 @@ func (s *standalone) listSetAside(sizes map[*logstore.Partition]int64) {
 		t := topics[id]
 		topics[id] = topic{log.Topic, max(t.partitions, log.ID+1), t.sizeBytes + bytes}
 	}
+	var departed map[meta.UUID]*meta.KafkaTopic
+	if len(topics) > 0 && s.bin.Departed != nil {
+		departed = s.bin.Departed()
+	}
 	for id, t := range topics {
 		entry := trash.NewSetAsideEntry(t.name, id, t.partitions, s.Clock(), t.sizeBytes)
+		if last := departed[id]; last != nil && last.Status.TopicName == t.name { // so that its set brings it back
+			last.Status.PartitionCount = max(last.Status.PartitionCount, t.partitions)
+			entry.Topic = last
+		}
 		s.warnOfRetry("a trash entry cannot be written", s.bin.Put(entry))
 	}
 }

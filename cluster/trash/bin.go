@@ -24,6 +24,10 @@ type Logs interface {
 // Bin is the trash of a running standalone broker, which holds the lock of the log directory. Its methods
 // are safe for concurrent use, but those that write (Put, Flush, Remove, Purge) must not overlap.
 type Bin struct {
+	// Departed returns the last manifests of removed topics that may have no entry, by id. It may be nil,
+	// and is set before the broker starts.
+	Departed func() map[meta.UUID]*meta.KafkaTopic
+
 	dir    Dir
 	logs   Logs
 	logger *slog.Logger

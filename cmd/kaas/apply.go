@@ -11,22 +11,24 @@ import (
 	"kaas/cmd/kaas/gitops"
 )
 
-const applyHelp = `Make a broker match the manifests in DIR, with your login, and wait until each resource is Ready.
-The plan is that of kaas diff. DIR is only read, and a second run changes nothing.
+const applyHelp = `Make a broker match the manifests in the paths, with your login, and wait until each resource is
+Ready. A PATH is a directory, a file, or - for standard input. The plan is that of kaas diff. The
+files are only read, and a second run changes nothing.
 
 Nothing is written if a manifest is invalid, if a change would be refused, or if one destroys
 data and --allow-data-loss is not given. If a run is interrupted, the next one completes it.
 
-Only --prune deletes, and only what an apply with the same --set has created. Give --set from
-the first apply on. A pruned topic goes to the trash, and comes back when its manifest does.
+A set owns the resources that it creates, and adopts those that it lists and no set owns. Only
+--prune deletes, and only what the set owns. A pruned topic goes to the trash, and comes back when
+its manifest does.
 
 --timeout bounds each request, and the time in which no resource becomes Ready.`
 
 func applyCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "apply DIR", Short: "Make a broker match a directory of manifests", Long: applyHelp,
-		Example: "  kaas apply resources/ --set platform\n  kaas apply resources/ --set platform --prune --allow-data-loss",
-		Args:    oneName("directory"),
+		Use: "apply PATH...", Short: "Make a broker match manifests", Long: applyHelp,
+		Example: "  kaas apply resources/ --set platform\n  kaas apply resources/ --set platform --prune --allow-data-loss\n" +
+			"  kustomize build overlays/production | kaas apply - --set platform",
 	}
 	f := addPlanFlags(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -43,7 +45,7 @@ func applyCommand() *cobra.Command {
 			return plan.WriteText(out)
 		}
 		var result *gitops.Plan
-		err := f.online(cmd, args[0], func(ctx context.Context, run *gitops.Run) (err error) {
+		err := f.online(cmd, args, func(ctx context.Context, run *gitops.Run) (err error) {
 			result, err = run.Apply(ctx, show)
 			return err
 		})

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,12 +16,13 @@ import (
 	"kaas/cmd/kaas/validate"
 )
 
-const diffHelp = `Show what kaas apply would change to make a broker match the manifests in DIR. With --against,
-compare DIR with an older directory instead, and make no connection. Nothing is written.
+const diffHelp = `Show what kaas apply would change to make a broker match the manifests in the paths.
+A PATH is a directory, a file, or - for standard input. With --against, compare the manifests with
+older ones instead, and make no connection. Nothing is written.
 
-The plan has the changed fields of each resource, what the broker would refuse, and each change
-that destroys data. Against a broker, it estimates the records and bytes that would be lost.
-Passwords are never shown.
+The plan has the changed fields of each resource, their effects, what the broker would refuse, and
+each change that destroys data. Against a broker, it estimates the records and bytes that would be
+lost. Passwords are never shown.
 
 The exit status is 0 without differences and 1 with differences. It is 2 after any error, if a
 change would be refused, or if one destroys data and --allow-data-loss is not given.`
@@ -81,22 +83,32 @@ func addPlanFlags(cmd *cobra.Command, formats ...string) *planFlags {
 	output := cmd.Flag("output")
 	output.Value, output.Usage = &f.format, f.format.usage()
 	flags := cmd.Flags()
-	flags.StringVar(&f.Set, "set", "", "the `name` of this set of manifests, which marks the resources that it creates")
-	flags.BoolVar(&f.Prune, "prune", false, "delete the resources that the set has created and that have no manifest")
+	flags.StringVar(&f.Set, "set", "", "the `name` of this set of manifests, which owns the resources that it lists")
+	flags.StringVar(&f.TakeOver, "take-over", "", "take the listed resources of the set with this `name`")
+	flags.BoolVar(&f.Prune, "prune", false, "delete the resources of the set that have no manifest")
 	flags.BoolVar(&f.AllowDataLoss, "allow-data-loss", false, "accept changes that destroy data, such as a shorter retention or a pruned topic")
-	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
+	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
+	cmd.Args = func(cmd *cobra.Command, paths []string) error {
+		if len(paths) == 0 || slices.Contains(paths, "") {
+			return fmt.Errorf("%s needs a directory, a file, or - for standard input", cmd.CommandPath())
+		}
+		return nil
+	}
 	return f
 }
 
-// online reads the directory before it connects.
-func (f *planFlags) online(cmd *cobra.Command, dir string, command func(context.Context, *gitops.Run) error) error {
-	if err := refuseEmpty(cmd, "set"); err != nil {
+// online reads the manifests before it connects.
+func (f *planFlags) online(cmd *cobra.Command, paths []string, command func(context.Context, *gitops.Run) error) error {
+	if err := cmp.Or(refuseEmpty(cmd, "set"), refuseEmpty(cmd, "take-over")); err != nil {
 		return err
 	}
 	if f.Prune && f.Set == "" {
-		return errors.New("--prune needs --set NAME, because it deletes only what an apply with that name has created")
+		return errors.New("--prune needs --set NAME, because it deletes only what that set owns")
 	}
-	set, err := readSet(dir)
+	if f.TakeOver != "" && f.Set == "" {
+		return errors.New("--take-over needs --set NAME, the set that gets the resources")
+	}
+	set, err := readSet(cmd, paths)
 	if err != nil {
 		return err
 	}
@@ -107,39 +119,41 @@ func (f *planFlags) online(cmd *cobra.Command, dir string, command func(context.
 	})
 }
 
-// readSet refuses a directory without resources, because its path or its checkout is likely wrong.
-func readSet(dir string) (*validate.Set, error) {
-	set, err := validate.ReadSet(dir)
-	if err == nil && len(set.Manifests) == 0 && set.Result().Errors == 0 {
-		return nil, fmt.Errorf("%q has no resource of kaas in a .yaml or .yml file; check the path", dir)
+// readSet refuses paths without resources, because they or their checkout are likely wrong.
+func readSet(cmd *cobra.Command, paths []string) (*validate.Set, error) {
+	set, err := validate.ReadSet(paths, cmd.InOrStdin())
+	if err != nil || len(set.Manifests)+len(set.OtherSecrets) > 0 || set.Result().Errors > 0 {
+		return set, err
 	}
-	return set, err
+	if slices.Equal(paths, []string{"-"}) {
+		return nil, errors.New("standard input has no resource of kaas; check the command that writes it")
+	}
+	return nil, fmt.Errorf("%q has no resource of kaas in a .yaml or .yml file; check the path", strings.Join(paths, " "))
 }
 
 func diffCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "diff DIR", Short: "Show what applying a directory of manifests would change", Long: diffHelp,
+		Use: "diff PATH...", Short: "Show what applying manifests would change", Long: diffHelp,
 		Example: "  kaas diff resources/ --set platform --prune\n" +
 			"  kaas diff resources/ --against ../main/resources/ -o markdown\n" +
 			"  kaas diff resources/ --render | kubectl apply -f -",
-		Args: oneName("directory"),
 	}
 	f := addPlanFlags(cmd, "text", "markdown", "json")
-	against := cmd.Flags().String("against", "", "compare with the manifests in this `directory`, and make no connection")
+	against := cmd.Flags().String("against", "", "compare with the manifests at this `path`, and make no connection")
 	render := cmd.Flags().Bool("render", false, "print the manifests with their schema files inlined, and make no connection")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := refuseEmpty(cmd, "against"); err != nil {
 			return err
 		}
 		if *render {
-			return renderSet(cmd, args[0])
+			return renderSet(cmd, args)
 		}
 		var plan *gitops.Plan
 		var err error
 		if *against != "" {
-			plan, err = diffOffline(cmd.Context(), args[0], *against, f.Options)
+			plan, err = diffOffline(cmd, args, *against, f.Options)
 		} else {
-			err = f.online(cmd, args[0], func(ctx context.Context, run *gitops.Run) (err error) {
+			err = f.online(cmd, args, func(ctx context.Context, run *gitops.Run) (err error) {
 				plan, err = run.Diff(ctx)
 				return err
 			})
@@ -153,31 +167,34 @@ func diffCommand() *cobra.Command {
 	return cmd
 }
 
-func diffOffline(ctx context.Context, dir, oldDir string, options gitops.Options) (*gitops.Plan, error) {
-	set, err := readSet(dir)
+func diffOffline(cmd *cobra.Command, paths []string, oldPath string, options gitops.Options) (*gitops.Plan, error) {
+	if oldPath == "-" && slices.Contains(paths, "-") {
+		return nil, errors.New("standard input can be only one side of a comparison")
+	}
+	set, err := readSet(cmd, paths)
 	if err != nil {
 		return nil, err
 	}
-	old, err := validate.ReadSet(oldDir)
+	old, err := validate.ReadSet([]string{oldPath}, cmd.InOrStdin())
 	if err != nil {
 		return nil, fmt.Errorf("--against: %w", err)
 	}
-	return gitops.DiffOffline(ctx, set, old, options)
+	return gitops.DiffOffline(cmd.Context(), set, old, options)
 }
 
 // renderSet prints nothing of a directory with errors, because a tool would prune what is missing.
-func renderSet(cmd *cobra.Command, dir string) error {
-	for _, name := range []string{"against", "output", "prune", "set", "allow-data-loss"} {
+func renderSet(cmd *cobra.Command, paths []string) error {
+	for _, name := range []string{"against", "output", "prune", "set", "take-over", "allow-data-loss"} {
 		if cmd.Flags().Changed(name) {
 			return fmt.Errorf("--render compares nothing; leave out --%s", name)
 		}
 	}
-	set, err := readSet(dir)
+	set, err := readSet(cmd, paths)
 	if err != nil {
 		return cli.OneLine(err)
 	}
 	if report := set.Result(); report.Errors > 0 {
 		return errors.Join(report.Write(cmd.ErrOrStderr(), false), report.Err(false))
 	}
-	return set.Render(cmd.OutOrStdout())
+	return set.Render(cmd.OutOrStdout(), cmd.ErrOrStderr())
 }

@@ -370,12 +370,16 @@ spec:
                 format: int64
                 type: integer
               passwordCheck:
-                description: The SCRAM keys of the password in the Secret. Only a
+                description: The SCRAM keys of the user's newest password. Only a
                   standalone broker writes them.
                 properties:
                   iterations:
                     minimum: 4096
                     type: integer
+                  requests:
+                    description: When an admin request set these keys, and which passwords
+                      of Secrets it has revoked.
+                    type: string
                   salt:
                     format: byte
                     minLength: 1

@@ -158,7 +158,7 @@ func effects(t *testing.T, entries string, m manifestsOf) map[string]string {
 	}
 	names := slices.Concat(othersNames, ownNames, []string{auth.ClusterName})
 	for _, name := range names {
-		found[name] += fmt.Sprintln("subject", subjects.ManifestOf(name))
+		found[name] += fmt.Sprintln("subject", subjects.OwnerOf(name).Name)
 		if account := users.Account(name); account != nil {
 			found[name] += fmt.Sprintln("user", account.Resource)
 		}

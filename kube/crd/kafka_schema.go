@@ -19,12 +19,12 @@ var schemaKind = resourceKind{
 		"spec.schema": {"The text of the schema.", notEmpty},
 		"spec.schemaFile": {doc: "A file with the schema, relative to the manifest, in place of spec.schema. " +
 			"kaas apply and kaas diff --render put its text there. Brokers read no file."},
-		"spec.compatibility": {"The subject's compatibility level. If omitted, the level stays as it is.", func(s *Schema) {
+		"spec.compatibility": {"The subject's compatibility level. It ends when this field is removed.", func(s *Schema) {
 			for _, level := range check.Levels() {
 				s.Enum = append(s.Enum, string(level))
 			}
 		}},
-		"spec.compatibilityPolicy": {"LENIENT also accepts changes that alter values. If omitted, the policy stays as it is.", func(s *Schema) {
+		"spec.compatibilityPolicy": {"LENIENT also accepts changes that alter values. It ends when this field is removed.", func(s *Schema) {
 			s.Enum = []string{string(check.Strict), string(check.Lenient)}
 		}},
 		"spec.references": {"The schemas that this one imports. It is registered once they are.", func(s *Schema) {

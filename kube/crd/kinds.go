@@ -137,7 +137,7 @@ var userRules = fieldRules{
 	"spec.quotas":          {"Quotas per broker. The annotation kaas.io/quota-override, if present, replaces them.", quotas},
 	"spec.template":        {"Strimzi's template for the generated Secret. Accepted and ignored.", template},
 	"status.secret":        {doc: "The Secret that holds the password."},
-	"status.passwordCheck": {"The SCRAM keys of the password in the Secret. Only a standalone broker writes them.", passwordCheck},
+	"status.passwordCheck": {"The SCRAM keys of the user's newest password. Only a standalone broker writes them.", passwordCheck},
 }
 
 func authentication(s *Schema) {
@@ -189,6 +189,7 @@ func template(s *Schema) {
 func passwordCheck(s *Schema) {
 	bothScramKeys(s)
 	s.Properties["uid"] = &Schema{Type: "string", Description: "The user for which the keys were derived."}
+	s.Properties["requests"] = &Schema{Type: "string", Description: "When an admin request set these keys, and which passwords of Secrets it has revoked."}
 	s.Properties["strict"] = &Schema{Type: "boolean", Description: "Keys in the spec count only if a later admin request set them."}
 }
 

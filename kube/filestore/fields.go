@@ -104,6 +104,9 @@ func (p fieldPath) String() string {
 	var text strings.Builder
 	for _, step := range p {
 		if key, ok := step.(string); ok {
+			if meta.IsCredentialKey(key) || strings.Contains(key, "@") { // its value may be joined to it
+				key = yamltext.FirstWord(key)
+			}
 			text.WriteString("." + yamltext.Clip(key, yamltext.ReportedNameBytes))
 		} else {
 			fmt.Fprintf(&text, "[%d]", step)

@@ -161,6 +161,7 @@ func (x *index) retire(id meta.UUID, how departure) {
 
 // flushJournal ends whatever put lines into the journal.
 func (x *index) flushJournal() {
+	x.forgetDeparted()
 	if err := x.journal.flush(); err != nil {
 		x.logger.Warn("the resource journal can't be written; the next write recreates it", "error", err)
 	}

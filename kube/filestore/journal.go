@@ -94,7 +94,8 @@ type journal struct {
 	entries map[resourceKey]*journalEntry
 	// retired are the lines of deleted topics, at most limits.RetiredTopicIDs of the
 	// latest.
-	retired []retiredTopic
+	retired  []retiredTopic
+	departed map[meta.UUID]*departedTopic
 	// supersededBytes is about what a rewrite would save.
 	supersededBytes int64
 
@@ -180,6 +181,9 @@ func (j *journal) take(entry *journalEntry) {
 		j.entries[entry.key()] = entry
 		return
 	}
+	if !entry.RemovedTopicID.IsZero() {
+		j.noteDeparted(entry.RemovedTopicID, j.entries[entry.key()])
+	}
 	delete(j.entries, entry.key())
 	if id, _ := entry.departure(); !id.IsZero() {
 		j.retire(entry)
@@ -193,7 +197,7 @@ func journalPath(home string) string { return filepath.Join(home, journalDir, jo
 // openJournal reads the journal, or begins one, and rewrites it when most of it
 // is superseded. Entries lost for longer than limits.ResourceLostRetention go.
 func openJournal(fsys vfs.FS, dir, home string, logger *slog.Logger, now time.Time) (*journal, error) {
-	j := &journal{fs: fsys, dir: dir, home: home, entries: make(map[resourceKey]*journalEntry)}
+	j := &journal{fs: fsys, dir: dir, home: home, entries: make(map[resourceKey]*journalEntry), departed: map[meta.UUID]*departedTopic{}}
 	if err := fsys.MkdirAll(filepath.Join(home, journalDir)); err != nil {
 		return nil, err
 	}
@@ -251,6 +255,11 @@ func (j *journal) rewrite() error {
 	var lines bytes.Buffer
 	encoder := json.NewEncoder(&lines)
 	for _, topic := range j.retired { // first: a namesake that lives comes behind
+		if departed := j.departed[topic.id]; departed != nil {
+			if err := encoder.Encode(departed.last); err != nil {
+				return err
+			}
+		}
 		if err := encoder.Encode(topic.entry()); err != nil {
 			return err
 		}

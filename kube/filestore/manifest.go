@@ -42,6 +42,9 @@ func manifestIn(document yamltext.Document) (parsedDocument, error) {
 	if apiVersion == "" || kind == "" {
 		return parsedDocument{}, errors.New("apiVersion and kind are missing")
 	}
+	if err := checkRendered(document, apiVersion, kind); err != nil {
+		return parsedDocument{}, err
+	}
 	if !isRead(apiVersion, kind) {
 		if isMeantForKaas(apiVersion, kind) && !strings.HasSuffix(string(kind), "List") {
 			return parsedDocument{}, errors.New(noteForeign(apiVersion, kind)) // a slip, or cut in the middle of being written
@@ -61,6 +64,22 @@ func manifestIn(document yamltext.Document) (parsedDocument, error) {
 		note = keyOf(object).String() + ": " + note
 	}
 	return parsedDocument{key: keyOf(object), object: object, note: note}, nil
+}
+
+// ErrSOPS is the error for a document that may be a resource, and is encrypted.
+var ErrSOPS = errors.New("it is encrypted with SOPS; decrypt it first, as with sops -d FILE | kaas apply -")
+
+// checkRendered refuses a manifest that another tool was meant to complete. A Secret may be another
+// program's, so its values are judged only when a user needs them.
+func checkRendered(document yamltext.Document, apiVersion string, kind meta.Kind) error {
+	isOurs := isRead(apiVersion, kind) && kind != meta.KindSecret
+	switch {
+	case len(yamltext.TreeAt(document.Tree, "sops")) > 0 && (isOurs || strings.HasPrefix(string(kind), "ENC[")):
+		return ErrSOPS
+	case isOurs && document.UnknownTag != "":
+		return fmt.Errorf("the YAML tag %s is unknown; fill in its value first", document.UnknownTag)
+	}
+	return nil
 }
 
 // isRead reports whether documents of this type are resources.

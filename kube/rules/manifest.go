@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"strings"
 
 	"kaas/auth"
+	"kaas/auth/quota"
 	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -22,9 +24,14 @@ const (
 	// ScramField has the keys of a password in spec.authentication.
 	ScramField = "scram"
 
+	// RequestedKeysAnnotation lists the keys that requests have set in a KafkaQuota of a set.
+	RequestedKeysAnnotation = "kaas.io/requested-keys"
+
+	// appliedAnnotation lists the annotations of other tools that the last manifest had. Those end with
+	// their line, and the others are the tools' own.
+	appliedAnnotation = "kaas.io/applied-annotations"
 	// ownPrefix begins the annotations that only kaas sets.
-	ownPrefix    = "kaas.io/"
-	argoCDPrefix = "argocd.argoproj.io/"
+	ownPrefix = "kaas.io/"
 )
 
 // Merge gives a manifest what belongs to the broker. before is nil for a creation.
@@ -36,18 +43,33 @@ func (f *Facts) Merge(after, before meta.Object, set string) error {
 	if id := next.Annotations[meta.TopicIDAnnotation]; id != "" && id != last.Annotations[meta.TopicIDAnnotation] {
 		return fmt.Errorf("remove the annotation %s; kaas trash restore gives a topic other records", meta.TopicIDAnnotation)
 	}
-	next.Labels = f.withOwnKeys(f.isOwnLabel, next.Labels, last.Labels)
-	next.Annotations = f.withOwnKeys(isOwnAnnotation, next.Annotations, last.Annotations)
-	if after.ResourceKind() == meta.KindTopic && before == nil && meta.IsInternalTopicName(after.KafkaName()) {
-		next.Labels[meta.InternalLabel] = "true"
+	var applied []string
+	for _, key := range slices.Sorted(maps.Keys(next.Annotations)) {
+		if isOfTool(key) {
+			applied = append(applied, key)
+		}
+	}
+	wasApplied := strings.Split(last.Annotations[appliedAnnotation], ",")
+	next.Labels = withOwnKeys(f.isOwnLabel, next.Labels, last.Labels)
+	next.Annotations = withOwnKeys(isOwnAnnotation, next.Annotations, last.Annotations)
+	for key, value := range last.Annotations {
+		if _, given := next.Annotations[key]; !given && isOfTool(key) && !slices.Contains(wasApplied, key) {
+			next.Annotations[key] = value
+		}
+	}
+	setList(next.Annotations, appliedAnnotation, applied)
+	if topic, ok := after.(*meta.KafkaTopic); ok {
+		maps.DeleteFunc(topic.Spec.Config, Promotes)
+		if before == nil && meta.IsInternalTopicName(topic.KafkaName()) {
+			next.Labels[meta.InternalLabel] = "true"
+		}
+	}
+	if set != "" && (before == nil || IsPrunable(before)) {
+		next.Annotations[meta.SetAnnotation] = set
 	}
 	if before == nil {
-		if set != "" {
-			next.Annotations[SetAnnotation] = set
-		}
 		return nil
 	}
-	delete(next.Annotations, meta.QuotaOverrideAnnotation)
 	next.Namespace, next.UID, next.ResourceVersion = last.Namespace, last.UID, last.ResourceVersion
 	next.Generation, next.CreationTimestamp = last.Generation, last.CreationTimestamp
 	meta.ShareStatus(after, before)
@@ -67,8 +89,65 @@ func (f *Facts) Merge(after, before meta.Object, set string) error {
 		o.Spec.Config = withKept(o.Spec.Config, kept.Spec.Config, IsSensitive)
 	case *meta.KafkaUser:
 		keepKeys(o, before.(*meta.KafkaUser))
+		// An override that says the same would only hide later edits.
+		if spec, override, err := auth.ParseQuotas(o); err == nil && maps.Equal(spec, override) {
+			delete(next.Annotations, meta.QuotaOverrideAnnotation)
+		}
+	case *meta.KafkaConfig:
+		keepRequestedQuotas(o, before.(*meta.KafkaConfig))
 	}
 	return nil
+}
+
+// isOfTool reports whether Argo CD, Flux or Helm may have set an annotation.
+func isOfTool(key string) bool {
+	prefix, _, _ := strings.Cut(key, "/")
+	return prefix == "argocd.argoproj.io" || strings.HasSuffix(prefix, "fluxcd.io") || strings.HasSuffix(prefix, "helm.sh")
+}
+
+func setList(annotations map[string]string, key string, items []string) {
+	if annotations[key] = strings.Join(items, ","); len(items) == 0 {
+		delete(annotations, key)
+	}
+}
+
+// Promotes reports whether an entry of a topic's spec.config would end a mirror's copy for good. An
+// apply leaves it out, since it is usually left over from an earlier move.
+func Promotes(key string, value any) bool {
+	key = meta.DottedConfigKey(key)
+	return key == config.MirrorPlannedKey ||
+		key == config.MirrorStateKey && strings.EqualFold(strings.TrimSpace(fmt.Sprint(value)), config.MirrorPromoted)
+}
+
+// NoteRequestedQuotas records in a KafkaQuota of a set which keys a request has set (true) or removed,
+// so that the next apply does not lift them.
+func NoteRequestedQuotas(resource *meta.KafkaConfig, isSet map[string]bool) {
+	if SetOf(resource) == "" {
+		return
+	}
+	annotations := resource.Metadata.Annotations
+	keys := slices.Concat(strings.FieldsFunc(annotations[RequestedKeysAnnotation], isComma), slices.Collect(maps.Keys(isSet)))
+	keys = slices.DeleteFunc(keys, func(key string) bool { set, named := isSet[key]; return named && !set })
+	slices.Sort(keys)
+	setList(annotations, RequestedKeysAnnotation, slices.Compact(keys))
+}
+
+func isComma(r rune) bool { return r == ',' }
+
+// keepRequestedQuotas keeps each such key until the manifest has its value.
+func keepRequestedQuotas(after, before *meta.KafkaConfig) {
+	_, had, _ := quota.ParseConfig(before.KafkaName(), ValuesOf(before)) // of an invalid spec nothing is kept
+	_, gets, _ := quota.ParseConfig(after.KafkaName(), ValuesOf(after))
+	var kept []string
+	for _, key := range strings.FieldsFunc(before.Metadata.Annotations[RequestedKeysAnnotation], isComma) {
+		if rate, isSet := had[key]; !isSet || gets[key] == rate {
+			continue
+		}
+		isKey := func(written string) bool { return quota.ConfigKey(meta.DottedConfigKey(written)) == key }
+		maps.DeleteFunc(after.Spec.Config, func(written string, _ any) bool { return isKey(written) })
+		after.Spec.Config, kept = withKept(after.Spec.Config, before.Spec.Config, isKey), append(kept, key)
+	}
+	setList(after.Metadata.Annotations, RequestedKeysAnnotation, kept)
 }
 
 // keepKeys keeps the password that an admin request has set, unless the type of the login changes.
@@ -106,7 +185,7 @@ func IsSensitive(brokerKey string) bool {
 // ChangedMetadata reports whether the labels and the annotations that manifests set differ.
 func (f *Facts) ChangedMetadata(before, after *meta.ObjectMeta) (labels, annotations bool) {
 	differ := func(isOwn func(string) bool, a, b map[string]string) bool {
-		return !maps.Equal(f.withOwnKeys(isOwn, a, nil), f.withOwnKeys(isOwn, b, nil))
+		return !maps.Equal(withOwnKeys(isOwn, a, nil), withOwnKeys(isOwn, b, nil))
 	}
 	return differ(f.isOwnLabel, before.Labels, after.Labels), differ(isOwnAnnotation, before.Annotations, after.Annotations)
 }
@@ -121,10 +200,10 @@ func isOwnAnnotation(key string) bool {
 }
 
 // withOwnKeys returns the labels or annotations of a manifest, with those of kaas as they are stored.
-func (f *Facts) withOwnKeys(isOwn func(key string) bool, given, stored map[string]string) map[string]string {
+func withOwnKeys(isOwn func(key string) bool, given, stored map[string]string) map[string]string {
 	merged := map[string]string{}
 	for key, value := range stored {
-		if isOwn(key) || f.config().AdminArgoCDEnabled && strings.HasPrefix(key, argoCDPrefix) {
+		if isOwn(key) {
 			merged[key] = value
 		}
 	}

@@ -2,12 +2,17 @@ package rules
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
+	"strings"
+	"sync"
 
 	"kaas/auth"
+	"kaas/kube/filestore/yamltext"
 	"kaas/meta"
 )
 
@@ -48,15 +53,82 @@ func Password(user *meta.KafkaUser, secret *meta.Secret) (string, *Refusal) {
 	case secret == nil:
 		return "", nil
 	}
+	if refusal := checkFilled(secret, key); refusal != nil {
+		return "", refusal
+	}
 	password, isText := secret.Value(key)
-	if isText && password != "" {
-		return password, nil
+	if isText || secret.StringData[key] == nil {
+		return password, CheckPassword(name, key, password)
 	}
-	hint := ""
-	if !isText && secret.StringData[key] != nil {
-		hint = "; a number, or anything else that YAML does not read as text, needs quotes"
+	return "", invalidSecret(name, key, "no value", "a number, or anything else that YAML does not read as text, needs quotes")
+}
+
+// CheckPassword refuses a Secret's value that is empty or a placeholder.
+func CheckPassword(secret, key, password string) *Refusal {
+	if password == "" {
+		return invalidSecret(secret, key, "no value", "")
 	}
-	return "", because(InvalidSecret, fmt.Errorf("Secret %s has no value under %s%s", name, key, hint)) //nolint:staticcheck // the name of a kind
+	for _, p := range placeholders() {
+		if p.pattern.MatchString(password) {
+			return invalidSecret(secret, key, p.name, p.advice)
+		}
+	}
+	return nil
+}
+
+// invalidSecret shows only the beginning of a key to which a slip has joined the value.
+func invalidSecret(secret, key, what, advice string) *Refusal {
+	message := fmt.Sprintf("Secret %s has %s under %.100s", secret, what, yamltext.FirstWord(key))
+	return because(InvalidSecret, errors.New(strings.TrimSuffix(message+"; "+advice, "; ")))
+}
+
+type placeholder struct {
+	name, advice string
+	pattern      *regexp.Regexp
+}
+
+// placeholders are what envsubst, Flux, Helm, CI systems and the plug-ins of vaults replace. Whoever
+// can read the repository would log in with them. A random password matches none.
+var placeholders = sync.OnceValue(func() []placeholder {
+	unfilled := func(form, pattern string) placeholder {
+		return placeholder{"the unfilled placeholder " + form, "fill it in first", regexp.MustCompile(pattern)}
+	}
+	return []placeholder{
+		{"a value that SOPS has encrypted", "decrypt it first, as with sops -d FILE | kaas apply -", regexp.MustCompile(`^ENC\[AES256_GCM,`)},
+		unfilled("${...}", `\$\{\{? ?[A-Za-z_][\w.]{2,}([-:=?][^}]*)? ?\}|^\$\{[^}]+\}\s*$`),
+		unfilled("$(...)", `^\$\([A-Za-z_][\w.]*\)\s*$`),
+		unfilled("$NAME", `^\$[A-Z]+(_[A-Z0-9]+)+\s*$|^\$[A-Z]*(PW|PWD|PASS|PASSWORD|SECRET|TOKEN)\s*$`),
+		unfilled("<path:...>", `<(path|secret|vault):[^>]+>`),
+		unfilled("<...>", `^<[A-Za-z][\w .|-]*>\s*$`),
+		unfilled("{{...}}", `\{\{[- .][^}]*\}\}|^\{\{\w+\}\}\s*$`),
+		unfilled("((...))", `^\(\([\w./-]+\)\)\s*$`),
+		unfilled("#{...}", `^#\{[\w.]+\}#?\s*$`),
+		unfilled("%NAME%", `^%[A-Z][A-Z0-9_]+%\s*$`),
+		unfilled("__NAME__", `^__[A-Z][A-Z0-9_]+__\s*$`),
+		unfilled("of a vault", `^(ref\+\w+://|op://|vault:[\w/.-]+#)`),
+	}
+})
+
+// plainTag matches the tags of tools. Another one may be the first word of a password without quotes.
+var plainTag = regexp.MustCompile(`^!([A-Z_]+|[a-z_]+|Ref|Sub)$`)
+
+// checkFilled refuses a value that another tool was meant to replace, also where base64 belongs.
+func checkFilled(secret *meta.Secret, key string) *Refusal {
+	decoded, _ := secret.Value(key)
+	for _, value := range []any{secret.StringData[key], secret.Data[key], decoded} {
+		if tag, tagged := yamltext.UnknownTagOf(value); tagged {
+			if !plainTag.MatchString(tag) {
+				tag = "!..."
+			}
+			return invalidSecret(secret.Metadata.Name, key, "the unknown YAML tag "+tag, "fill it in first, or put a password that begins with ! in quotes")
+		}
+		if text, _ := value.(string); text != "" {
+			if refusal := CheckPassword(secret.Metadata.Name, key, text); refusal != nil {
+				return refusal
+			}
+		}
+	}
+	return nil
 }
 
 // passwordIsItsOwn judges the Secret of a user that has a new one.
@@ -103,7 +175,7 @@ func (d *decision) checkOwnerOfSecret(user *meta.KafkaUser) *Refusal {
 	switch {
 	case generatedFor != "" && generatedFor != user.Metadata.Name:
 		return &Refusal{Rule: ForeignSecret, Other: name, Cause: fmt.Errorf("holds the generated password of KafkaUser %s", generatedFor)}
-	case set != "" && set != d.Set:
+	case !d.mayTake(set):
 		return &Refusal{Rule: ForeignSecret, Other: name, Cause: fmt.Errorf("belongs to the set %q", set)}
 	}
 	return nil
@@ -116,9 +188,12 @@ func valuesAreText(d *decision) *Refusal {
 	secret := As[*meta.Secret](d.After)
 	for _, values := range []map[string]any{secret.Data, secret.StringData} {
 		for _, key := range slices.Sorted(maps.Keys(values)) {
+			if refusal := checkFilled(secret, key); refusal != nil {
+				return refusal
+			}
 			_, isText := values[key].(string)
 			if _, ok := secret.Value(key); !ok || !isText {
-				return because(InvalidSecret, fmt.Errorf("the value of %.100q must be text in quotes, and base64 below data", key))
+				return invalidSecret(secret.Metadata.Name, key, "no text", "write it in quotes, and in base64 below data")
 			}
 		}
 	}

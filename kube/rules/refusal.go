@@ -55,6 +55,10 @@ const (
 	InvalidSetting
 	TooManyQuotas
 
+	OfNoSet
+	OfOtherSet
+	MarkedToStay
+
 	SubjectTaken
 	RegistryOff
 )
@@ -67,8 +71,8 @@ var wording = map[Rule]struct{ reason, message string }{
 		"spec.topicName says {name}, but the topic was created as {other} and can't be renamed"},
 	MetadataTopic:    {"InvalidTopicName", "the name {name} is that of Kafka's metadata log"},
 	InvalidTopicName: {"InvalidTopicName", "{cause}"},
-	TopicInTrash: {"TopicNameConflict", "topic {name} is in the trash, and this set has not created it; " +
-		"run kaas trash restore to get its records back, or kaas trash purge to start empty"},
+	TopicInTrash: {"TopicNameConflict", `topic {name} of the set "{other}" is in the trash; ` +
+		"add --take-over {other} to get its records, or run kaas trash purge to start empty"},
 	TopicExists:  {"TopicNameConflict", "topic {name} exists, and has another resource"},
 	NameReserved: {"NameReserved", "{cause}"},
 	NameCollides: {"TopicNameCollision",
@@ -112,6 +116,11 @@ var wording = map[Rule]struct{ reason, message string }{
 	InvalidSetting:  {"InvalidConfig", "{cause}"},
 	TooManyQuotas: {"TooManyQuotas",
 		"There are {have} KafkaQuota resources, which is the limit; remove some, or use a default."},
+
+	OfNoSet: {"SetConflict", "no set owns the resource, so none prunes it"},
+	OfOtherSet: {"SetConflict", `the set "{other}" owns the resource, and would prune it; ` +
+		"to move it here, add --take-over {other}, and remove its manifest there"},
+	MarkedToStay: {"MarkedToStay", "{other} protects it from pruning; first apply its manifest with a value that allows that"},
 
 	SubjectTaken: {"SubjectConflict", "the older KafkaSchema {other} has the same subject; remove one of the two"},
 	RegistryOff:  {"RegistryOff", "the broker's schema registry is off; start it with --schema-registry"},

@@ -26,8 +26,9 @@ const (
 type Change struct {
 	Before, After meta.Object
 	Source        Source
-	// Set is the name of the set of manifests that an Apply is for. It may be empty.
-	Set string
+	// Set is the name of the set of manifests that an Apply is for, and TakeOver that of one whose
+	// resources it may take. Both may be empty.
+	Set, TakeOver string
 	// Trashed is the topic that a creation brings back from the trash, or nil.
 	Trashed *meta.KafkaTopic
 }
@@ -90,8 +91,7 @@ type Accepted struct {
 	Partitions, AddedPartitions int32
 	// HadConfig is the configuration in force, and Config the next one, both under dotted keys.
 	HadConfig, Config map[string]string
-	// Effects are the consequences that a reader of the two manifests may not see.
-	Effects []string
+	Effects           []Effect
 	// Flaws do not keep a user's spec from taking effect, but belong in its condition Ready.
 	Flaws []*Refusal
 }
@@ -102,12 +102,15 @@ func Decide(facts Facts, change Change) (Accepted, *Refusal) {
 	if change.Object() == nil {
 		return Accepted{}, nil
 	}
-	for _, rule := range d.rules() {
-		if refusal := rule(d); refusal != nil {
-			refusal.Kind, refusal.Name = d.Object().ResourceKind(), d.Object().KafkaName()
-			return Accepted{}, refusal
+	for _, list := range [][]rule{setRules, d.rules()} {
+		for _, rule := range list {
+			if refusal := rule(d); refusal != nil {
+				refusal.Kind, refusal.Name = d.Object().ResourceKind(), d.Object().KafkaName()
+				return Accepted{}, refusal
+			}
 		}
 	}
+	d.Effects = EffectsOf(change)
 	return d.Accepted, nil
 }
 
@@ -133,7 +136,7 @@ func (d *decision) rules() []rule {
 	case *meta.Secret:
 		return choose(d, secretRules, nil)
 	case *meta.KafkaSchema:
-		return choose(d, schemaRules, schemaDeletionRules)
+		return choose(d, schemaRules, nil)
 	}
 	return choose(d, configRules, configDeletionRules)
 }

@@ -11,8 +11,6 @@ import (
 // The registry has the last word on a schema, because only its log has the other versions.
 var schemaRules = []rule{registryIsOn, schemaSpecIsValid, hasItsName}
 
-var schemaDeletionRules = []rule{noteSubjectStays}
-
 func registryIsOn(d *decision) *Refusal {
 	if d.Source == File || d.Facts.Config == nil || d.Facts.Config.IsSchemasTopic(meta.SchemasTopic) {
 		return nil
@@ -27,9 +25,4 @@ func schemaSpecIsValid(d *decision) *Refusal {
 		return because(Unresolved, err)
 	}
 	return because(InvalidSpec, cmp.Or(err, registry.CheckSubject(schema.KafkaName())))
-}
-
-func noteSubjectStays(d *decision) *Refusal {
-	d.Effects = append(d.Effects, "its subject stays in the registry; kaas schemas delete removes that")
-	return nil
 }

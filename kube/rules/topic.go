@@ -64,8 +64,8 @@ func newNameIsFree(d *decision) *Refusal {
 		return nil
 	}
 	name := d.After.KafkaName()
-	if d.Trashed != nil && (d.Set == "" || SetOf(d.Trashed) != d.Set) {
-		return &Refusal{Rule: TopicInTrash}
+	if d.Trashed != nil && !d.mayTake(SetOf(d.Trashed)) {
+		return &Refusal{Rule: TopicInTrash, Other: SetOf(d.Trashed)}
 	}
 	if d.Trashed == nil {
 		if d.Topics != nil && d.Topics.Has(name) {

@@ -66,7 +66,7 @@ func (u *subject) findKey(source *secret, derived *auth.KeyRecord, named *knownU
 	generated := ownedBy(source, u.Metadata.UID)
 	keys := append([]string{named.key}, slices.Sorted(maps.Keys(source.Data))...)
 	for _, key := range keys[:min(len(keys), maxKeysTried)] {
-		if derived.Credential().Matches(string(source.Data[key])) {
+		if password := string(source.Data[key]); derived.Revokes(password) || !derived.IsRequested() && derived.Credential().Matches(password) {
 			u.known.key, u.known.explicit = key, !generated
 			return
 		}

@@ -219,8 +219,9 @@ func (c *cluster) alter(name, password string) {
 	keys, err := scram.Derive(password, []byte(rand.Text()), scram.MinIterations)
 	testutil.Must(c.t, err)
 	c.edit(name, func(user *meta.KafkaUser) {
+		before, _ := auth.ParseSpecKeys(user)
 		auth.SetCredential(user, keys)
-		c.broker.MarkRequested(user, keys)
+		c.broker.MarkRequested(user, before, keys)
 	})
 }
 
@@ -300,7 +301,7 @@ func (c *cluster) awaitLogin(name, password string) {
 func (c *cluster) settle(marker string) {
 	c.t.Helper()
 	c.create(marker, marker)
-	c.awaitReason(marker, reasonSecretNotFound)
+	c.awaitReason(marker, "SecretNotFound")
 	c.setPassword(marker, "marker")
 	c.awaitReason(marker, "Reconciled")
 	c.awaitLogin(marker, "marker")

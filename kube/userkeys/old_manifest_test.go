@@ -38,10 +38,14 @@ func TestOlderManifestBringsNoPasswordBack(t *testing.T) {
 
 			// kubectl apply keeps an annotation that the manifest lacks.
 			c.alter("alice", "requested")
+			testutil.Await(t, "the operator has kept the request's keys", func() bool {
+				return c.storedKeys()[c.user("alice").Metadata.UID].IsRequested()
+			})
 			c.edit("alice", func(user *meta.KafkaUser) { user.Spec = older[0].Spec })
-			if !c.accepts("alice", "third") {
+			if c.accepts("alice", "leaked") {
 				t.Error("the mark of a later request holds for older keys")
 			}
+			c.awaitLogin("alice", "requested")
 		})
 	}
 }

@@ -22,7 +22,6 @@ import (
 
 // Reasons for Ready=False.
 const (
-	reasonSecretNotFound    = "SecretNotFound"
 	reasonInvalidSecret     = "InvalidSecret"
 	reasonSecretConflict    = "SecretConflict"
 	reasonSecretUnavailable = "SecretUnavailable"
@@ -135,9 +134,13 @@ func (k *Keeper) reconcile(ctx context.Context, u *subject) (kube.PasswordState,
 	switch {
 	case usable:
 	case u.known.explicit:
-		return problem(reasonSecretNotFound, "there is no Secret %s, which spec.authentication.password names", name), nil
-	case specWins:
-		return kube.PasswordState{}, nil // set by an admin request, or by hand
+		refusal := &rules.Refusal{Rule: rules.SecretNotFound, Other: name}
+		return problem(refusal.Reason(), "%v", refusal), k.keepRequest(ctx, u, u.shard.records[u.Metadata.UID])
+	case specWins || derived.IsRequested(): // set by an admin request, or by hand
+		if full && u.shard.records[u.Metadata.UID] == nil {
+			return kube.PasswordState{}, nil
+		}
+		return kube.PasswordState{}, k.keepRequest(ctx, u, derived)
 	case source != nil:
 		return problem(reasonSecretConflict, "Secret %s was not generated for this KafkaUser; delete it to get a new password, or name it in spec.authentication.password to use it", name), nil
 	default:
@@ -189,20 +192,20 @@ func (k *Keeper) generate(ctx context.Context, u *subject) (*secret, error) {
 // followPassword stores the keys of the Secret's password unless they are stored already.
 func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret, derived *auth.KeyRecord) (kube.PasswordState, error) {
 	password := string(source.Data[u.known.key])
-	if password == "" {
-		return problem(reasonInvalidSecret, "Secret %s has no value under %.100q", source.Name, u.known.key), nil
+	if refusal := rules.CheckPassword(source.Name, u.known.key, password); refusal != nil {
+		return problem(reasonInvalidSecret, "%v", refusal), k.keepRequest(ctx, u, u.shard.records[u.Metadata.UID])
 	}
 	previous := derived
-	if edited := derived != nil && !derived.Credential().Matches(password); edited || derived == nil {
+	derived, isNew, err := previous.Follow(password)
+	if err != nil {
+		return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
+	}
+	if edited := previous != nil; isNew {
 		if edited {
 			// An edit supersedes the keys that the spec has by now, which the watch may not have shown.
 			if err := k.checkCurrent(ctx, u); err != nil {
 				return kube.PasswordState{}, err
 			}
-		}
-		var err error
-		if derived, err = auth.DeriveKeyRecord(password); err != nil {
-			return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
 		}
 		derived.Strict = edited
 		// A Secret is generated only for a spec without keys, so keys found beside it are newer.
@@ -210,16 +213,7 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 			derived.Replaces, derived.ReplacesSHA256 = auth.KeyFingerprint(u.ofSpec.SHA512), auth.KeyFingerprint(u.ofSpec.SHA256)
 		}
 	}
-	if derived.CredentialSHA256() == nil {
-		var err error
-		if derived, err = derived.WithSHA256(password); err != nil {
-			return problem(reasonInvalidSecret, "Secret %s: %v", source.Name, err), nil
-		}
-	}
-	if derived.User == "" && u.hasKeys() {
-		tagged := *derived
-		tagged.User, derived = u.object.tag(), &tagged
-	}
+	derived = u.withRequest(derived)
 	note, err := k.followJAAS(ctx, u, source, previous)
 	if err != nil {
 		return kube.PasswordState{}, err
@@ -235,10 +229,41 @@ func (k *Keeper) followPassword(ctx context.Context, u *subject, source *secret,
 	state := kube.PasswordState{Secret: source.Name, Message: note}
 	// The spec's keys are not compared with the password: the result would let a writer of
 	// KafkaUsers test guesses against any Secret.
-	if u.specWins(derived) {
+	switch {
+	case u.specWins(derived):
 		state.Message = fmt.Sprintf("the keys in spec.authentication.scram apply until the password in Secret %s is edited", source.Name)
+	case derived.IsRequested():
+		state.Message = fmt.Sprintf("the password that an admin request has set applies until that in Secret %s is edited", source.Name)
 	}
 	return state, nil
+}
+
+// withRequest returns the record with the keys that a request has set, and with the user's tag if it
+// has had keys. The record may be nil.
+func (u *subject) withRequest(record *auth.KeyRecord) *auth.KeyRecord {
+	if record = record.WithRequest(u.ofSpec); record != nil && record.User == "" && u.hasKeys() {
+		record = new(*record)
+		record.User = u.object.tag()
+	}
+	return record
+}
+
+// keepRequest stores the keys that a request has set, for a user without a usable Secret.
+func (k *Keeper) keepRequest(ctx context.Context, u *subject, record *auth.KeyRecord) error {
+	if record == nil && u.known.explicit { // only the Secret's record will tell which password is newer
+		return nil
+	}
+	next := u.withRequest(record)
+	if !next.IsRequested() || next == u.shard.records[u.Metadata.UID] {
+		return nil
+	}
+	if err := k.put(ctx, u, next); err != nil {
+		return err
+	}
+	if u.formerUID != "" {
+		k.Forget(u.formerUID)
+	}
+	return nil
 }
 
 // checkCurrent fails if the user has been deleted or its spec has changed.

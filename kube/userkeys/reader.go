@@ -79,7 +79,7 @@ func (r *Reader) Record(uid string) *auth.KeyRecord {
 // one, or has a mark from one, the broker counts on it until the operator reports that there is none.
 func (r *Reader) Expected(user *meta.KafkaUser) bool {
 	_, _, explicit := rules.PasswordSecret(user)
-	if !explicit && user.Metadata.Annotations[auth.RequestAnnotation] == "" {
+	if !explicit && !auth.IsMarked(user) {
 		return false
 	}
 	return len(user.Status.Conditions) == 0 || user.Status.Secret != ""

@@ -52,7 +52,7 @@ func TestReferencedSecretIsFollowedAndNeverWritten(t *testing.T) {
 	c := newCluster(t)
 	c.startOperator()
 	c.create("bob", "own")
-	c.awaitReason("bob", reasonSecretNotFound)
+	c.awaitReason("bob", "SecretNotFound")
 	c.setPassword("own", "")
 	c.awaitReason("bob", reasonInvalidSecret)
 	for _, password := range []string{"one", "two"} {
@@ -60,7 +60,7 @@ func TestReferencedSecretIsFollowedAndNeverWritten(t *testing.T) {
 		c.awaitLogin("bob", password)
 	}
 	c.setSecret("own", nil)
-	c.awaitReason("bob", reasonSecretNotFound)
+	c.awaitReason("bob", "SecretNotFound")
 	if !c.accepts("bob", "two") {
 		t.Error("a missing Secret ended the login")
 	}

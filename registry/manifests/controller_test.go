@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"kaas/internal/testkit/testutil"
-	"kaas/kube"
 	"kaas/meta"
 	"kaas/obs"
 	"kaas/registry"
@@ -21,7 +20,7 @@ import (
 
 // world is a resource store and a registry in memory, on the clock of a synctest bubble.
 type world struct {
-	kube.DevStore
+	meta.ResourceStore
 	t        *testing.T
 	subjects Subjects
 	standby  atomic.Bool // the broker is not in charge
@@ -220,7 +219,7 @@ func TestLifeOfAManifest(t *testing.T) {
 
 		w.put("a", meta.KafkaSchemaSpec{Subject: "other", Schema: "breaking"})
 		w.want("a", "False IncompatibleSchema 0")
-		if w.subjects.ManifestOf("a") != "" || w.subjects.ManifestOf("other") != "a" {
+		if w.subjects.OwnerOf("a").Name != "" || w.subjects.OwnerOf("other").Name != "a" {
 			t.Error("the manifest has not moved to its new subject")
 		}
 	})
@@ -276,8 +275,8 @@ func TestTheOlderManifestHasTheSubject(t *testing.T) {
 		w.want("a", "True Reconciled 2")
 		w.remove("a")
 		time.Sleep(time.Second)
-		if w.subjects.ManifestOf("a") != "" || w.Revision("a") != 2 {
-			t.Errorf("after the removal: manifest %q, %v versions", w.subjects.ManifestOf("a"), w.Revision("a"))
+		if w.subjects.OwnerOf("a").Name != "" || w.Revision("a") != 2 {
+			t.Errorf("after the removal: manifest %q, %v versions", w.subjects.OwnerOf("a").Name, w.Revision("a"))
 		}
 	})
 }
@@ -290,7 +289,7 @@ func TestSubjectsInContexts(t *testing.T) {
 		w.put("c", meta.KafkaSchemaSpec{Subject: ":.team:b"})
 		w.start(w)
 		for subject, want := range map[string]string{"a": "", ":.team:a": "a", "b": "b", ":.team:b": "c"} {
-			if got := w.subjects.ManifestOf(subject); got != want {
+			if got := w.subjects.OwnerOf(subject).Name; got != want {
 				t.Errorf("subject %s has the manifest %q, want %q", subject, got, want)
 			}
 		}
@@ -305,7 +304,7 @@ func TestOnlyTheBrokerInChargeApplies(t *testing.T) {
 		w.standby.Store(true)
 		w.put("a", text("one"))
 		w.start(w)
-		if w.subjects.ManifestOf("a") != "a" {
+		if w.subjects.OwnerOf("a").Name != "a" {
 			t.Error("Start returned before the subjects were known")
 		}
 		w.want("a", "no status 0")
@@ -382,7 +381,7 @@ func TestSlowRegistryDoesNotDelayTheSubjects(t *testing.T) {
 		w.want("a", "no status 0")
 		w.put("b", text("one"))
 		synctest.Wait()
-		if w.subjects.ManifestOf("b") != "b" {
+		if w.subjects.OwnerOf("b").Name != "b" {
 			t.Error("the subject of the second manifest is not known")
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"kaas/meta"
+	"kaas/registry/state"
 )
 
 // Ordered returns resources with different names in the order in which a broker applies them: each
@@ -47,4 +48,27 @@ func (p *plan) findCircles() map[*meta.KafkaSchema]error {
 		visit(resource)
 	}
 	return circular
+}
+
+// Followers returns the resources that get a new version with one of a subject: those that refer to it
+// without a version, directly or through each other.
+func Followers(resources []*meta.KafkaSchema, subject string) (followers []*meta.KafkaSchema) {
+	importers := map[string][]*meta.KafkaSchema{}
+	for _, resource := range resources {
+		for _, reference := range resource.Spec.References {
+			if target := referredSubject(resource.KafkaName(), reference.Subject); reference.Version <= 0 {
+				importers[target] = append(importers[target], resource)
+			}
+		}
+	}
+	seen := map[string]bool{state.Canonical(subject): true}
+	for open := []string{state.Canonical(subject)}; len(open) > 0; open = open[1:] {
+		for _, importer := range importers[open[0]] {
+			if own := state.Canonical(importer.KafkaName()); !seen[own] {
+				seen[own] = true
+				open, followers = append(open, own), append(followers, importer)
+			}
+		}
+	}
+	return followers
 }

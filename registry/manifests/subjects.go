@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"kaas/meta"
+	"kaas/registry"
 	"kaas/registry/state"
 )
 
@@ -14,14 +15,25 @@ type Subjects struct {
 	plan atomic.Pointer[plan]
 }
 
-// ManifestOf returns the name of the KafkaSchema that has the subject, or "". It takes no lock.
-func (s *Subjects) ManifestOf(subject string) string {
-	if p := s.plan.Load(); p != nil {
-		if holder := p.holderOf(subject); holder != nil {
-			return holder.Metadata.Name
-		}
+// OwnerOf returns the KafkaSchema that has the subject. It takes no lock.
+func (s *Subjects) OwnerOf(subject string) registry.Owner {
+	p := s.plan.Load()
+	if p == nil || p.holderOf(subject) == nil {
+		return registry.Owner{}
 	}
-	return ""
+	holder := p.holderOf(subject)
+	return registry.Owner{
+		Name: holder.Metadata.Name, Compatibility: holder.Spec.Compatibility, Policy: holder.Spec.CompatibilityPolicy,
+		Version: VersionOf(holder),
+	}
+}
+
+// VersionOf returns the version that the status of a resource reports for its subject, or 0.
+func VersionOf(resource *meta.KafkaSchema) int32 {
+	if resource.Status.Subject != resource.KafkaName() {
+		return 0
+	}
+	return resource.Status.Version
 }
 
 // plan is the resources at one moment. It is immutable, and so are they.

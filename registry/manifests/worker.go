@@ -101,17 +101,30 @@ func (w *worker) judge(ctx context.Context, p *plan, resource *meta.KafkaSchema,
 	case w.Registry == nil:
 		done.verdict = registryOff()
 	default:
-		w.register(ctx, manifest, done)
+		w.register(ctx, manifest.Pinned(func(subject string) int32 { return w.versionOf(p, subject) }), done)
 		return
 	}
 	done.revisions = nil
+}
+
+// versionOf returns the version of a subject's manifest, which this pass has applied already. It is 0
+// for a subject without one.
+func (w *worker) versionOf(p *plan, subject string) int32 {
+	holder := p.holderOf(subject)
+	if holder == nil {
+		return 0
+	}
+	if done := w.progress[holder.Metadata.UID]; done != nil && done.verdict.ready {
+		return done.verdict.version
+	}
+	return VersionOf(holder)
 }
 
 // register asks the registry unless its last answer still holds.
 func (w *worker) register(ctx context.Context, manifest registry.Manifest, done *progress) {
 	revisions := []any{w.Registry.Revision(state.Canonical(manifest.Subject))}
 	for _, reference := range manifest.References {
-		revisions = append(revisions, w.Registry.Revision(referredSubject(manifest.Subject, reference.Subject)))
+		revisions = append(revisions, w.Registry.Revision(referredSubject(manifest.Subject, reference.Subject)), reference.Version)
 	}
 	retryDue := done.verdict.temporary && !time.Now().Before(done.retryAt)
 	if slices.Equal(revisions, done.revisions) && !retryDue {

@@ -29,6 +29,7 @@ func (i *Image) ShownConfig(subject string) *Config {
 	}
 	shown := *own
 	shown.Level = i.Config(subject).Level
+	shown.LevelByManifest, shown.PolicyByManifest = false, false
 	return &shown
 }
 

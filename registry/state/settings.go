@@ -25,6 +25,11 @@ type Config struct {
 	OverrideRuleSet    *RuleSet  `json:"overrideRuleSet,omitempty"`
 	// ValidateNames is what Confluent 8.1 calls ValidateNewSchemas. The settings in force have only the latter.
 	ValidateNames *bool `json:"validateNames,omitempty"`
+
+	// These say that a KafkaSchema has set the level or the policy, which then ends with its line in
+	// the manifest. No client sees them.
+	LevelByManifest  bool `json:"kaasLevelByManifest,omitempty"`
+	PolicyByManifest bool `json:"kaasPolicyByManifest,omitempty"`
 }
 
 // DefaultLevel applies where no level is set.
@@ -52,6 +57,8 @@ func (c Config) Patched(patch Patch) (Config, *Refusal) {
 	if patch["validateNames"] != nil || patch["validateNewSchemas"] != nil {
 		c.ValidateNames, c.ValidateNewSchemas = nil, nil
 	}
+	c.LevelByManifest = c.LevelByManifest && patch["compatibilityLevel"] == nil
+	c.PolicyByManifest = c.PolicyByManifest && patch["compatibilityPolicy"] == nil
 	var fields Patch
 	var patched Config
 	err := json.Unmarshal(encode(c), &fields)

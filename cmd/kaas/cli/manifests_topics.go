@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kaas/cmd/kaas/foreignconfig"
+	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/config"
 )
@@ -41,6 +42,9 @@ func (s *Session) ExportTopics(ctx context.Context, names []string) error {
 	objects = slices.DeleteFunc(selected.of(objects), func(object meta.Object) bool {
 		return needsNoManifest(meta.ClaimedName(object))
 	})
+	if err := s.addInheritedRetention(ctx, objects, details); err != nil {
+		return err
+	}
 	maps.DeleteFunc(details, func(name string, detail kadm.TopicDetail) bool {
 		return !selected.has(name) || stored[name] || detail.IsInternal || needsNoManifest(name)
 	})
@@ -57,7 +61,6 @@ func (s *Session) convertTopics(ctx context.Context, details kadm.TopicDetails) 
 	known := prefetch(soon, details.Names(), s.askTopicConfigs)
 	var objects []meta.Object
 	var replicated int64
-	inherited := map[string]int64{}
 	for _, detail := range details.Sorted() {
 		resource := ConfigResource{TopicConfigs, detail.Topic}
 		count := len(detail.Partitions)
@@ -78,21 +81,46 @@ func (s *Session) convertTopics(ctx context.Context, details kadm.TopicDetails) 
 		if detail.Partitions.NumReplicas() > 1 {
 			replicated++
 		}
-		for _, entry := range entries {
-			if isRetentionFromFile(entry) {
-				inherited[entry.Name+"="+*entry.Value]++
-			}
-		}
+		inheritRetention(topic, entries)
 	}
 	if replicated > 0 {
 		s.notice("the replication factor of %s is left out: kaas stores a partition once, on its volume",
 			counted(replicated, "topic", "topics"))
 	}
-	for _, setting := range slices.Sorted(maps.Keys(inherited)) {
-		s.notice("%s %s from the brokers' server.properties, which no manifest holds; give kaas the same default",
-			counted(inherited[setting], "topic gets", "topics get"), setting)
-	}
 	return objects, nil
+}
+
+// addInheritedRetention is inheritRetention for the stored resources of topics that are served.
+func (s *Session) addInheritedRetention(ctx context.Context, objects []meta.Object, served kadm.TopicDetails) error {
+	topics := slices.DeleteFunc(slices.Clone(objects), func(o meta.Object) bool { return !served.Has(meta.ClaimedName(o)) })
+	soon, cancel := s.prefetchContext(ctx)
+	defer cancel()
+	known := prefetch(soon, slices.Collect(maps.Keys(kafkaNamesOf(topics))), s.askTopicConfigs)
+	for _, topic := range topics {
+		name := meta.ClaimedName(topic)
+		entries, err := known.or(name, func() ([]configEntry, error) { return s.configsOf(ctx, ConfigResource{TopicConfigs, name}) })
+		if err != nil {
+			return err
+		}
+		inheritRetention(topic.(*meta.KafkaTopic), entries)
+	}
+	return nil
+}
+
+// inheritRetention gives a manifest the retention that its topic has from the brokers' server.properties,
+// which no other manifest holds.
+func inheritRetention(topic *meta.KafkaTopic, entries []configEntry) {
+	inherited, own := map[string]string{}, rules.ValuesOf(topic)
+	for _, entry := range entries {
+		if _, isSet := own[entry.Name]; !isSet && isRetentionFromFile(entry) {
+			inherited[entry.Name] = *entry.Value
+		}
+	}
+	if len(inherited) > 0 {
+		spec := foreignconfig.Spec(inherited)
+		maps.Copy(spec, topic.Spec.Config)
+		topic.Spec.Config = spec
+	}
 }
 
 // isRetentionFromFile is true if a topic with the same manifest would keep other records on a new kaas.

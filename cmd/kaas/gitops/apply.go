@@ -118,7 +118,7 @@ func (r *Run) carryOut(ctx context.Context, p *Plan, written map[Name]bool) erro
 
 func (r *Run) write(ctx context.Context, changes []*Change, written map[Name]bool) (pending []*awaited, _ error) {
 	for len(changes) > 0 {
-		results, err := r.sendSome(ctx, resourceapi.Write{Set: r.Set}, changes)
+		results, err := r.sendSome(ctx, resourceapi.Write{Set: r.Set, TakeOver: r.TakeOver}, changes)
 		if err != nil {
 			return nil, err
 		}

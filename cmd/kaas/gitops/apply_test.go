@@ -22,7 +22,6 @@ import (
 	"kaas/admin/resourceapi"
 	"kaas/cmd/kaas/cli"
 	"kaas/cmd/kaas/gitops/loss"
-	"kaas/cmd/kaas/validate"
 	"kaas/internal/testkit/testutil"
 	"kaas/kaastest"
 	"kaas/meta"
@@ -42,8 +41,13 @@ type rig struct {
 
 func withRig(t *testing.T, test func(*rig), options ...kaastest.Option) {
 	t.Parallel()
-	broker := kaastest.Start(t, options...)
-	given := cli.Options{Bootstrap: broker.Address(), Timeout: time.Minute, Out: io.Discard, Err: io.Discard}
+	onBroker(t, kaastest.Start(t, options...), test)
+}
+
+func onBroker(t *testing.T, broker *kaastest.Broker, test func(*rig), properties ...string) {
+	given := cli.Options{
+		Bootstrap: broker.Address(), Overrides: properties, Timeout: time.Minute, Out: io.Discard, Err: io.Discard,
+	}
 	testutil.Must(t, cli.Run(t.Context(), given, func(_ context.Context, s *cli.Session) error {
 		test(&rig{Connection: Connection{s, given}, t: t, admin: kadm.NewClient(s.Client())})
 		return nil
@@ -61,7 +65,7 @@ func (r *rig) WriteResources(ctx context.Context, write resourceapi.Write) (all 
 			}
 		}
 		r.writes++
-		results, err := r.Connection.WriteResources(ctx, resourceapi.Write{Set: write.Set, Changes: one})
+		results, err := r.Connection.WriteResources(ctx, resourceapi.Write{Set: write.Set, TakeOver: write.TakeOver, Changes: one})
 		if err != nil {
 			return nil, err
 		}
@@ -142,7 +146,7 @@ func TestEveryKindIsAppliedAndPruned(t *testing.T) {
 		r.mustRefuse(everything, "subject z", append(all(3)[:8], manifest("KafkaSchema", "z", `schema: '"int"'`))...)
 		r.mustRefuse(everything, "password of the user u", slices.Delete(all(2), 1, 2)...)
 		expectText(t, r.mustApply(Options{Set: "test"}, topic("a", "")), "KafkaUser u has no manifest")
-		expectText(t, r.mustApply(Options{Set: "other", Prune: true}, topic("a", "")), "prune: 0,", "only an apply with the --set")
+		r.mustRefuse(Options{Set: "other", Prune: true}, "--take-over test", topic("a", ""))
 		expectText(t, r.mustApply(everything, topic("a", "")), "prune: 9,")
 	}, kaastest.WithSchemaRegistry())
 }
@@ -183,7 +187,9 @@ func TestConflictRepeatsTheCheckForLosses(t *testing.T) {
 // uncheckedSchemas lets a schema be refused late, as when somebody registers another one meanwhile.
 type uncheckedSchemas struct{ *rig }
 
-func (uncheckedSchemas) CheckSchemas(context.Context, *validate.Set) error { return nil }
+func (uncheckedSchemas) WithRegistry(context.Context, func(context.Context, *cli.SchemaSession) error) error {
+	return nil
+}
 
 func TestApplyFailsWithTheReasonAlsoWithoutAChange(t *testing.T) {
 	testutil.SkipIfShort(t)
@@ -353,6 +359,20 @@ func TestRandomSetsWithInterruptions(t *testing.T) {
 				r.expectRecords(name, records[name])
 			}
 		}
+	})
+}
+
+func TestOverrideOutlastsAnUnlimitedDefault(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.mustApply(everything, topic("a", bounds{0, 5e9}.spec("")))
+		next := []string{topic("a", ""), manifest("KafkaBrokerConfig", "defaults", bounds{0, 11e9}.spec("log."))}
+		r.beforeWrite = func() error {
+			if limit := r.retention()["a"][1]; limit > 11e9 {
+				t.Errorf("between two writes the topic keeps %d bytes, so the rest would be a loss", limit)
+			}
+			return nil
+		}
+		r.mustApply(Options{Set: "test"}, next...)
 	})
 }
 

@@ -13,20 +13,23 @@ import (
 	"kaas/cmd/kaas/validate"
 	"kaas/kube/rules"
 	"kaas/meta"
+	"kaas/meta/config"
 )
 
 // DiffOffline compares a directory with an older one. Without an error, the plan could be applied.
 func DiffOffline(ctx context.Context, set, old *validate.Set, options Options) (*Plan, error) {
 	var before []meta.Object
 	for _, m := range old.Manifests {
-		before = append(before, withoutState(m.Object))
+		before = append(before, merged(m.Object, nil, ""))
 	}
+	options.Set = "" // a directory does not tell who owns its resources
 	p := newPlan(options)
-	orphans := p.compare(set, before, fieldsOf)
+	orphans := p.compare(set.Manifests, before, fieldsOf)
 	if isComplete(set) {
 		p.prune(orphans)
 	}
 	p.sortChanges()
+	p.addEffects()
 	// A directory without a server.properties says nothing about the brokers' defaults.
 	oldDefaults := loss.DefaultsOf(cmp.Or(old.Config, set.Config))
 	defaults := loss.DefaultsOf(cmp.Or(set.Config, old.Config))
@@ -59,6 +62,15 @@ func withoutState(manifest meta.Object) meta.Object {
 	meta.ClearStatus(object)
 	m := object.Meta()
 	*m = meta.ObjectMeta{Name: m.Name, Namespace: m.Namespace, Labels: m.Labels, Annotations: m.Annotations}
+	return object
+}
+
+// merged returns what a broker would store for a manifest. stored may be nil.
+func merged(manifest, stored meta.Object, set string) meta.Object {
+	object := withoutState(manifest)
+	if err := new(rules.Facts).Merge(object, stored, set); err != nil {
+		return withoutState(manifest) // the broker refuses it, and says why
+	}
 	return object
 }
 
@@ -101,19 +113,19 @@ func holders(objects []meta.Object) map[Name]meta.Object {
 //
 // A manifest belongs to the resource with its name in Kafka, whatever their metadata.name. Otherwise a
 // renamed manifest would prune its topic and create an empty one.
-func (p *Plan) compare(set *validate.Set, running []meta.Object, read func(meta.Object) fields) (orphans []meta.Object) {
+func (p *Plan) compare(manifests []validate.Manifest, running []meta.Object, read func(meta.Object) fields) (orphans []meta.Object) {
 	p.before = running
 	byName := holders(running)
 	byStoreName := make(map[Name]meta.Object, len(running))
 	for _, object := range running {
 		byStoreName[storeNameOf(object)] = object
 	}
-	paired := make(map[meta.Object]bool, len(set.Manifests))
+	paired := make(map[meta.Object]bool, len(manifests))
 	secrets := map[string]bool{}
-	changes := make([]*Change, len(set.Manifests))
-	for i, m := range set.Manifests {
+	changes := make([]*Change, len(manifests))
+	for i, m := range manifests {
 		wanted := withoutState(m.Object)
-		c := &Change{Action: Create, Name: nameOf(wanted), File: m.File, Line: m.Line, wanted: wanted}
+		c := &Change{Action: Create, Name: nameOf(wanted), File: m.File, Line: m.Line, wanted: wanted, isImport: m.IsImport}
 		c.running = byName[c.Name]
 		paired[c.running] = true
 		changes[i] = c
@@ -130,7 +142,7 @@ func (p *Plan) compare(set *validate.Set, running []meta.Object, read func(meta.
 			c.Action = Update
 			c.adoptName(secrets)
 		}
-		c.compareWith(c.running, read)
+		p.compareWith(c, c.running, read)
 		if c.Action == Update && len(c.Fields) == 0 {
 			p.kept = append(p.kept, c)
 		} else {
@@ -172,38 +184,63 @@ func (c *Change) adoptName(secrets map[string]bool) {
 	}
 }
 
-// compareWith sets the fields that differ. old is nil for a new resource.
-func (c *Change) compareWith(old meta.Object, read func(meta.Object) fields) {
-	before := fields{}
+// compareWith sets the fields that differ, and the effects. old is nil for a new resource.
+func (p *Plan) compareWith(c *Change, old meta.Object, read func(meta.Object) fields) {
+	if topic, ok := old.(*meta.KafkaTopic); ok {
+		p.prepareTopic(c, topic)
+	}
+	if c.isImport && old != nil { // several sets may have it, and each may give it another level
+		same := old.Clone().(*meta.KafkaSchema)
+		same.Spec.Compatibility = c.wanted.(*meta.KafkaSchema).Spec.Compatibility
+		if !slices.ContainsFunc(changedFields(read(same), read(c.wanted)), isOfSchemaText) {
+			return
+		}
+	}
+	after := merged(c.wanted, old, p.options.Set)
+	c.setFields(old, after, read)
+	c.effects = rules.EffectsOf(rules.Change{Before: old, After: after})
+}
+
+func (p *Plan) prepareTopic(c *Change, old *meta.KafkaTopic) {
+	spec := &c.wanted.(*meta.KafkaTopic).Spec
+	// A manifest without a count leaves the topic the partitions that it has.
+	if spec.Partitions == nil {
+		spec.Partitions = partitionsOf(old)
+		if old.Status.PartitionCount > 0 {
+			spec.Partitions = &old.Status.PartitionCount
+		}
+	}
+	keys := len(spec.Config)
+	maps.DeleteFunc(spec.Config, rules.Promotes)
+	if len(spec.Config) < keys && old.Status.Config[config.MirrorStateKey] == config.MirrorFollowing {
+		p.note("%v stays a copy, although its manifest says promoted; only kaas mirror promote ends that", c.Name)
+	}
+}
+
+// setFields compares a resource with the one that would be stored. old is nil for a new one.
+func (c *Change) setFields(old, next meta.Object, read func(meta.Object) fields) {
+	before, after := fields{}, read(next)
 	if old != nil {
 		before = read(old)
+		before.set("name", old.KafkaName()) // it differs while the renaming of a topic is refused
+		after.set("name", meta.ClaimedName(c.wanted))
+		before.set("set", rules.SetOf(old))
+		after.set("set", rules.SetOf(next))
 	}
-	// A manifest without a count leaves the topic the partitions that it has.
-	if topic, ok := old.(*meta.KafkaTopic); ok && c.wanted.(*meta.KafkaTopic).Spec.Partitions == nil {
-		count := partitionsOf(topic)
-		if topic.Status.PartitionCount > 0 {
-			count = &topic.Status.PartitionCount
-		}
-		c.wanted.(*meta.KafkaTopic).Spec.Partitions = count
+	if old != nil && rules.SetOf(next) != "" { // they end once the manifest has the same
+		before.set("requested quotas", requestedQuotas(old))
+		after.set("requested quotas", requestedQuotas(next))
 	}
-	after := read(c.wanted)
-	if old != nil {
-		before.set("name", specName(old))
-		after.set("name", c.Name.Name)
-	}
-	maps.DeleteFunc(before, func(key fieldKey, value fieldValue) bool {
-		_, given := after[key]
-		return !given && (value.hidden || strings.HasPrefix(key.name, "config.mirror.")) // a broker keeps these
+	_, overridden := next.Meta().Annotations[meta.QuotaOverrideAnnotation]
+	maps.DeleteFunc(before, func(key fieldKey, _ fieldValue) bool {
+		return !overridden && strings.HasPrefix(key.name, overriddenPrefix) // the manifest has the override's
 	})
 	c.Fields = changedFields(before, after)
 }
 
-// specName differs from nameOf while the renaming of a topic is refused.
-func specName(object meta.Object) string {
-	if topic, ok := object.(*meta.KafkaTopic); ok {
-		return topic.KafkaName()
-	}
-	return nameOf(object).Name
+func requestedQuotas(object meta.Object) string {
+	annotations := object.Meta().Annotations
+	return annotations[meta.QuotaOverrideAnnotation] + annotations[rules.RequestedKeysAnnotation]
 }
 
 func changedFields(before, after fields) (changes []FieldChange) {
@@ -230,32 +267,21 @@ func changedFields(before, after fields) (changes []FieldChange) {
 	return changes
 }
 
-// isPrunable leaves out the topics that a broker needs.
-func isPrunable(object meta.Object) bool {
-	topic, ok := object.(*meta.KafkaTopic)
-	return !ok || !topic.Internal() && !meta.IsInternalTopicName(topic.ClaimedName())
-}
-
-// hasOnlyCopyOfPassword reports whether the password was generated or set by a request.
-func hasOnlyCopyOfPassword(user *meta.KafkaUser) bool {
-	_, _, named := rules.PasswordSecret(user)
-	return user.Spec.Authentication["type"] == auth.TypeScramSHA512 && !named
+// prunable leaves out the resources that must stay without a manifest.
+func (p *Plan) prunable(orphans []meta.Object) []meta.Object {
+	return slices.DeleteFunc(orphans, func(object meta.Object) bool {
+		mark := rules.PruneMark(object)
+		if mark != "" {
+			p.note("%v has no manifest, and stays: %s protects it from pruning", nameOf(object), mark)
+		}
+		return mark != "" || !rules.IsPrunable(object)
+	})
 }
 
 func (p *Plan) prune(orphans []meta.Object) {
-	for _, object := range orphans {
-		if isPrunable(object) {
-			p.Changes = append(p.Changes, &Change{Action: Prune, Name: nameOf(object), running: object})
-		}
-		if user, ok := object.(*meta.KafkaUser); ok && hasOnlyCopyOfPassword(user) {
-			p.Losses = append(p.Losses, loss.Loss{
-				Kind: meta.KindUser, Name: user.Metadata.Name,
-				Reason: "a password is deleted, and does not come back with its user's manifest",
-			})
-		}
-	}
-	if slices.ContainsFunc(orphans, func(o meta.Object) bool { return o.ResourceKind() == meta.KindSchema }) {
-		p.note("a pruned KafkaSchema leaves its subject in the registry; kaas schemas delete removes that")
+	for _, object := range p.prunable(orphans) {
+		effects := rules.EffectsOf(rules.Change{Before: object})
+		p.Changes = append(p.Changes, &Change{Action: Prune, Name: nameOf(object), running: object, effects: effects})
 	}
 }
 
@@ -265,19 +291,4 @@ func (p *Plan) sortChanges() {
 		byKind := cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))
 		return cmp.Or(byKind, cmp.Compare(a.Name.Name, b.Name.Name))
 	})
-}
-
-func setOf(object meta.Object) string { return object.Meta().Annotations[rules.SetAnnotation] }
-
-// someNames lists the first few names.
-func someNames(names []Name) string {
-	const shown = 5
-	var texts []string
-	for _, name := range names[:min(len(names), shown)] {
-		texts = append(texts, name.String())
-	}
-	if len(names) > shown {
-		texts = append(texts, fmt.Sprintf("and %d more", len(names)-shown))
-	}
-	return strings.Join(texts, ", ")
 }

@@ -5,7 +5,7 @@
 //
 //   - fields.go turns a resource into what it means, whatever its spelling;
 //   - compare.go pairs manifests with resources by their names in Kafka, and compares their fields;
-//   - online.go asks the broker what it would refuse, in a dry run;
+//   - online.go asks the broker, in a dry run, what it would store or refuse, and with which effects;
 //   - package loss says which changes destroy data;
 //   - order.go puts the writes into steps, after each of which an interruption does no harm.
 //

@@ -11,6 +11,7 @@ import (
 	"kaas/auth"
 	"kaas/auth/quota"
 	"kaas/internal/text"
+	"kaas/kube/filestore/yamltext"
 	"kaas/kube/rules"
 	"kaas/meta"
 	"kaas/meta/config"
@@ -22,8 +23,11 @@ const (
 	aclField        = "acl"
 	keysField       = "authentication.scram"
 	partitionsField = "partitions"
-	schemaField     = "schema"
-	secretField     = "data"
+	referencesField = "references"
+	// overriddenPrefix begins the quotas of a spec while those of a request are in force.
+	overriddenPrefix = "quotas (overridden)."
+	schemaField      = "schema"
+	secretField      = "data"
 )
 
 // fieldKey names a field. A list without an order has a field for each item.
@@ -91,16 +95,10 @@ func (f fields) addMetadata(m *meta.ObjectMeta) {
 		}
 	}
 	for name, value := range m.Annotations {
-		if !isToolsAnnotation(name) {
+		if !strings.HasPrefix(name, "kaas.io/") && !strings.HasPrefix(name, "kubectl.kubernetes.io/") {
 			f[fieldKey{name: "annotations." + name}] = fieldValue{text: value}
 		}
 	}
-}
-
-// isToolsAnnotation reports whether kaas or a tool writes an annotation, and not a manifest's author.
-func isToolsAnnotation(name string) bool {
-	prefix, _, _ := strings.Cut(name, "/")
-	return slices.Contains([]string{"kaas.io", "kubectl.kubernetes.io", "argocd.argoproj.io"}, prefix)
 }
 
 func (f fields) addTopic(topic *meta.KafkaTopic) {
@@ -138,7 +136,9 @@ func (f fields) addConfig(written map[string]any, values map[string]string, err 
 		if name == "cleanup.policy" || name == "log.cleanup.policy" {
 			value = strings.Join(slices.Compact(slices.Sorted(strings.SplitSeq(value, ","))), ",")
 		}
-		f[fieldKey{name: "config." + name}] = fieldValue{value, isSensitive(name, key)}
+		// A slip may have joined a password to its key, or put one into a URL.
+		hidden := isSensitive(name, key) || text.RedactSetting(name, value) != value
+		f[fieldKey{name: "config." + yamltext.FirstWord(name)}] = fieldValue{value, hidden}
 	}
 }
 
@@ -189,11 +189,13 @@ func (f fields) addUser(user *meta.KafkaUser) {
 		f.set("quotas", jsonText(user.Spec.Quotas))
 		return
 	}
-	// An apply removes an override, so the manifest is compared with the quotas that are in force.
 	if parsed.QuotaOverride, err = auth.ParseQuotaOverride(user); err != nil {
 		f.set("annotations."+meta.QuotaOverrideAnnotation, user.Metadata.Annotations[meta.QuotaOverrideAnnotation])
 	}
 	f.addRates("quotas.", parsed.QuotasInForce())
+	if parsed.QuotaOverride != nil {
+		f.addRates(overriddenPrefix, parsed.Quotas)
+	}
 	for _, b := range parsed.Bindings() {
 		f.addItem(aclField, fmt.Sprintf("%v %v on %v %v %q from %s",
 			b.Permission, b.Operation, b.Resource.Pattern, b.Resource.Type, b.Resource.Name, b.Host))
@@ -219,7 +221,7 @@ func (f fields) addSchema(schema *meta.KafkaSchema) {
 		if to.Version > 0 {
 			version = strconv.Itoa(int(to.Version))
 		}
-		f.addItem("references", fmt.Sprintf("%q is subject %q, version %s", to.Name, to.Subject, version))
+		f.addItem(referencesField, fmt.Sprintf("%q is subject %q, version %s", to.Name, to.Subject, version))
 	}
 	source := strings.ReplaceAll(strings.TrimPrefix(spec.Schema, text.ByteOrderMark), "\r\n", "\n")
 	f.set(schemaField, serde.Indented(strings.TrimSpace(source)))

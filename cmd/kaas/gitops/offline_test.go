@@ -27,7 +27,7 @@ func readDir(t *testing.T, manifests ...string) *validate.Set {
 	t.Helper()
 	dir := t.TempDir()
 	testutil.Must(t, os.WriteFile(filepath.Join(dir, "all.yaml"), []byte("# manifests\n"+strings.Join(manifests, "")), 0o600))
-	set, err := validate.ReadSet(dir)
+	set, err := validate.ReadSet([]string{dir}, nil)
 	testutil.Must(t, err)
 	return set
 }
@@ -83,11 +83,14 @@ func TestOfflinePlan(t *testing.T) {
 		return manifest("KafkaUser", "u", "authorization: {acls: [{resource: {type: topic, name: a}, operations: ["+operations+"]}]}")
 	}
 	schema := func(name string) string { return manifest("KafkaSchema", "s", `schema: '{"type":"`+name+`"}'`) }
+	owner := manifest("KafkaUser", "s", "authentication: {type: scram-sha-512}")
 	old := readDir(t, topic("a", "partitions: 3"), topic("b", "config: {retention.ms: 604800000}"), topic("c", ""),
-		user("Read"), schema("string"), secret("s", "hunter1"))
+		user("Read"), schema("string"), secret("s", "hunter1"), owner)
 	set := readDir(t, topic("a", "partitions: 2"), topic("b", "config: {retention.ms: 604}"), topic("d", ""),
-		user("Read, Write"), schema("int"), secret("s", "hunter2"),
-		manifest("KafkaBrokerConfig", "x", "config: {ssl.key.password: hunter3}"))
+		user("Read, Write"), schema("int"), secret("s", "hunter2"), owner,
+		manifest("KafkaBrokerConfig", "x", "config: {ssl.key.password: hunter3}"),
+		manifest("KafkaBrokerConfig", "one", "name: '1', config: {ssl.key.password:hunter4, object.storage.url: 's3://me:hunter5@b/x'}"),
+		manifest("KafkaUser", "slip", "authentication: {type: scram-sha-512, password:hunter6}"))
 	p, err := DiffOffline(t.Context(), set, old, Options{})
 	if err == nil {
 		t.Error("the plan is not blocked")

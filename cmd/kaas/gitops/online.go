@@ -38,7 +38,8 @@ type Broker interface {
 	WriteResources(context.Context, resourceapi.Write) ([]resourceapi.Result, error)
 	Defaults(context.Context) (map[string]string, error)
 	Estimate(context.Context, []loss.Loss) error
-	CheckSchemas(context.Context, *validate.Set) error
+	// WithRegistry runs use with a session of the schema registry.
+	WithRegistry(ctx context.Context, use func(context.Context, *cli.SchemaSession) error) error
 }
 
 // Connection is the Broker of a session.
@@ -62,9 +63,9 @@ func (c Connection) Estimate(ctx context.Context, losses []loss.Loss) error {
 	return loss.Estimate(ctx, c.Session, losses)
 }
 
-// CheckSchemas implements Broker.
-func (c Connection) CheckSchemas(ctx context.Context, set *validate.Set) error {
-	return cli.RunSchemas(ctx, c.Given, set.CheckSchemas)
+// WithRegistry implements Broker.
+func (c Connection) WithRegistry(ctx context.Context, use func(context.Context, *cli.SchemaSession) error) error {
+	return cli.RunSchemas(ctx, c.Given, use)
 }
 
 // Run compares one directory with one broker.
@@ -112,37 +113,92 @@ func (r *Run) plan(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := newPlan(r.Options)
-	p.Cluster = r.Cluster
-	orphans := p.compare(r.Dir, running, shownFields)
+	p, orphans := r.compare(running)
+	pinned, err := r.pinImports(ctx, p)
+	if err != nil {
+		return p, err
+	}
+	if pinned {
+		p, orphans = r.compare(running)
+	}
 	orphans = slices.DeleteFunc(orphans, func(o meta.Object) bool {
-		return r.Set == "" || setOf(o) != r.Set || !isPrunable(o) || !isComplete(r.Dir)
+		return r.Set == "" || rules.SetOf(o) != r.Set || !isComplete(r.Dir)
 	})
 	if r.Prune {
 		p.prune(orphans)
 		p.keepNeededSecrets()
 	} else {
-		for _, object := range orphans {
+		for _, object := range p.prunable(orphans) {
 			p.Prunable = append(p.Prunable, nameOf(object))
 		}
 	}
 	err = r.compareHidden(ctx, p)
 	p.sortChanges()
-	p.addNotes()
-	if err != nil || len(p.Changes) == 0 {
-		return p, err
+	p.noteNotReady()
+	if err == nil {
+		err = r.dryRun(ctx, p)
 	}
-	if err := r.dryRun(ctx, p); err != nil {
+	if err != nil || len(p.Changes) == 0 {
+		p.addEffects()
 		return p, err
 	}
 	err = r.checkSchemas(ctx, p)
 	p.dropRegistered(r.Dir)
+	p.addEffects()
 	return p, errors.Join(r.weigh(ctx, p), err)
 }
 
+// compare also takes the Secrets of the users that run and have no manifest here.
+func (r *Run) compare(running []meta.Object) (_ *Plan, orphans []meta.Object) {
+	p, manifests := newPlan(r.Options), slices.Clone(r.Dir.Manifests)
+	p.Cluster = r.Cluster
+	listed := map[Name]bool{}
+	for _, m := range manifests {
+		listed[nameOf(m.Object)] = true
+	}
+	for _, secret := range r.Dir.OtherSecrets {
+		if !listed[nameOf(secret.Object)] && slices.ContainsFunc(running, func(object meta.Object) bool {
+			user, ok := object.(*meta.KafkaUser)
+			if !ok || listed[nameOf(user)] || !validate.Needs(user, secret.Object) {
+				return false
+			}
+			_, _, named := rules.PasswordSecret(user) // another program's Secret may have a user's name
+			return named && !(r.Prune && rules.SetOf(user) == r.Set && rules.PruneMark(user) == "")
+		}) {
+			manifests, listed[nameOf(secret.Object)] = append(manifests, secret), true
+		}
+	}
+	return p, p.compare(manifests, running, shownFields)
+}
+
+// pinImports leaves an import to the set that owns it, if the file's text is a version of its subject.
+func (r *Run) pinImports(ctx context.Context, p *Plan) (pinned bool, err error) {
+	var subjects []string
+	for _, c := range p.Changes {
+		if c.isImport && c.running != nil && !slices.Contains([]string{"", r.Set, r.TakeOver}, rules.SetOf(c.running)) {
+			subjects = append(subjects, c.Name.Name)
+		}
+	}
+	if len(subjects) == 0 {
+		return false, nil
+	}
+	err = r.Broker.WithRegistry(ctx, func(ctx context.Context, remote *cli.SchemaSession) (err error) {
+		pinned, err = r.Dir.PinImports(ctx, remote, subjects)
+		return err
+	})
+	if err != nil {
+		return false, fmt.Errorf("cannot check the schemas: %w", err)
+	}
+	return pinned, nil
+}
+
 // dropRegistered creates no resource for a subject that already is as its manifest says, such as one
-// that was registered through the REST API and then printed with -o yaml.
+// that was registered through the REST API and then printed with -o yaml. A set needs the resource to
+// own the subject.
 func (p *Plan) dropRegistered(dir *validate.Set) {
+	if p.options.Set != "" {
+		return
+	}
 	var present []*Change
 	present, p.Changes = split(p.Changes, func(c *Change) bool {
 		return c.Kind == meta.KindSchema && c.Action == Create && dir.Registered(c.Name.Name)
@@ -156,6 +212,9 @@ func (r *Run) list(ctx context.Context) (running []meta.Object, _ error) {
 	needed := map[meta.Kind]bool{meta.KindTopic: true, meta.KindBrokerConfig: true}
 	for _, m := range r.Dir.Manifests {
 		needed[m.Object.ResourceKind()] = true
+	}
+	if len(r.Dir.OtherSecrets) > 0 {
+		needed[meta.KindUser], needed[meta.KindSecret] = true, true
 	}
 	for _, kind := range append(meta.AllKinds(), meta.KindSecret) {
 		if !needed[kind] && r.Set == "" {
@@ -246,41 +305,28 @@ func (r *Run) compareHidden(ctx context.Context, p *Plan) error {
 	return nil
 }
 
-// keepNeededSecrets refuses to prune the password of a user that stays.
+// keepNeededSecrets refuses to prune the password of a user that stays. A mark against pruning
+// protects the user's Secret too.
 func (p *Plan) keepNeededSecrets() {
-	users := map[string]string{}
+	users := map[string]*meta.KafkaUser{}
 	for _, object := range p.after(p.Changes) {
 		if user, ok := object.(*meta.KafkaUser); ok {
 			if secret, _, explicit := rules.PasswordSecret(user); explicit {
-				users[secret] = user.KafkaName()
+				users[secret] = user
 			}
 		}
 	}
-	for _, c := range p.Changes {
-		if user, needed := users[c.Name.Name]; needed && c.Action == Prune && c.Kind == meta.KindSecret {
-			c.Refused = fmt.Sprintf("it has the password of the user %s; put its manifest back", user)
+	p.Changes = slices.DeleteFunc(p.Changes, func(c *Change) bool {
+		user := users[c.Name.Name]
+		if user == nil || c.Action != Prune || c.Kind != meta.KindSecret {
+			return false
 		}
-	}
+		c.Refused = fmt.Sprintf("it has the password of the user %s; put its manifest back", user.KafkaName())
+		return rules.PruneMark(user) != ""
+	})
 }
 
-func (p *Plan) addNotes() {
-	var ofNoSet, ofOtherSets []Name
-	for _, c := range slices.Concat(p.Changes, p.kept) {
-		switch {
-		case c.running == nil || setOf(c.running) == p.options.Set:
-		case setOf(c.running) == "":
-			ofNoSet = append(ofNoSet, c.Name)
-		default:
-			ofOtherSets = append(ofOtherSets, c.Name)
-		}
-	}
-	if len(ofNoSet) > 0 {
-		p.note("the set %s did not create these resources, so it updates them and never prunes them: %s",
-			p.options.Set, someNames(ofNoSet))
-	}
-	if len(ofOtherSets) > 0 {
-		p.note("only an apply with the --set that created them can change these resources: %s", someNames(ofOtherSets))
-	}
+func (p *Plan) noteNotReady() {
 	for _, c := range p.kept {
 		if ready := meta.ReadyCondition(c.running); ready != nil && ready.Status == "False" {
 			p.note("%v is not Ready: %s", c.Name, reasonOf(ready))
@@ -298,11 +344,15 @@ func (r *Run) dryRun(ctx context.Context, p *Plan) error {
 	}
 	same := map[*Change]bool{}
 	for i, c := range asked {
-		switch result := results[i]; {
+		result := results[i]
+		if len(result.Effects) > 0 || len(result.After) > 0 {
+			c.effects = result.Effects
+		}
+		switch {
 		case result.Error != nil:
-			c.Refused = refusalOf(result.Error)
+			c.Refused, c.effects = refusalOf(result.Error), nil
 		case result.Unchanged && c.Action == Update: // the difference is one that the broker keeps
-			same[c] = true
+			same[c], c.effects = true, result.Effects
 			p.kept = append(p.kept, c)
 		case len(result.Restored) > 0:
 			trashed := meta.NewObject(meta.KindTopic)
@@ -310,8 +360,16 @@ func (r *Run) dryRun(ctx context.Context, p *Plan) error {
 				return err
 			}
 			c.Action, c.trashed = Restore, trashed
-			c.compareWith(trashed, shownFields)
+			p.compareWith(c, trashed, shownFields)
 			p.before = append(p.before, trashed)
+		case len(result.After) > 0: // the plan shows what the broker would store
+			after := meta.NewObject(c.Kind)
+			if err := cli.DecodeResource(result.After, after); err != nil {
+				return err
+			}
+			hidden := slices.DeleteFunc(c.Fields, func(f FieldChange) bool { return !f.Hidden })
+			c.setFields(c.running, after, shownFields)
+			c.Fields = append(c.Fields, hidden...)
 		}
 	}
 	p.Changes = slices.DeleteFunc(p.Changes, func(c *Change) bool { return same[c] })
@@ -371,7 +429,16 @@ func (r *Run) checkSchemas(ctx context.Context, p *Plan) error {
 	if r.checkedSchemas || !slices.ContainsFunc(p.Changes, writesSchema) {
 		return nil
 	}
-	if err := r.Broker.CheckSchemas(ctx, r.Dir); err != nil {
+	var running []*meta.KafkaSchema
+	for _, object := range p.before {
+		if schema, ok := object.(*meta.KafkaSchema); ok {
+			running = append(running, schema)
+		}
+	}
+	err := r.Broker.WithRegistry(ctx, func(ctx context.Context, remote *cli.SchemaSession) error {
+		return r.Dir.CheckSchemas(ctx, remote, running)
+	})
+	if err != nil {
 		return fmt.Errorf("cannot check the schemas: %w", err)
 	}
 	r.checkedSchemas = true
@@ -381,7 +448,7 @@ func (r *Run) checkSchemas(ctx context.Context, p *Plan) error {
 // check returns the results of a dry run.
 func (r *Run) check(ctx context.Context, changes []*Change) (all []resourceapi.Result, _ error) {
 	for len(changes) > 0 {
-		results, err := r.sendSome(ctx, resourceapi.Write{Set: r.Set, DryRun: true}, changes)
+		results, err := r.sendSome(ctx, resourceapi.Write{Set: r.Set, TakeOver: r.TakeOver, DryRun: true}, changes)
 		if err != nil {
 			return nil, err
 		}

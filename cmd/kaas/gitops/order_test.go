@@ -18,13 +18,13 @@ func TestAdministratorsGainFirstAndLoseLast(t *testing.T) {
 	}
 	p := newPlan(Options{})
 	p.prune(p.compare(readDir(t, user("a", "type: cluster", "Describe"), user("m", "type: topic, name: t", "Read"),
-		user("z", "type: cluster", "Describe, Alter"), topic("new", ""), secret("login", "x")), running, fieldsOf))
+		user("z", "type: cluster", "Describe, Alter"), topic("new", ""), secret("cluster-broker-passwords", "x")).Manifests, running, fieldsOf))
 	p.order(nil)
 	var got []string
 	for _, c := range slices.Concat(p.steps...) {
 		got = append(got, c.Name.Name)
 	}
-	if want := []string{"login", "z", "new", "m", "old", "a"}; !slices.Equal(got, want) {
+	if want := []string{"cluster-broker-passwords", "z", "new", "m", "old", "a"}; !slices.Equal(got, want) {
 		t.Errorf("the order is %v, want %v", got, want)
 	}
 }

@@ -7,13 +7,17 @@ import (
 
 	"kaas/cmd/kaas/gitops/loss"
 	"kaas/cmd/kaas/validate"
+	"kaas/kube/rules"
 	"kaas/meta"
+	"kaas/registry/manifests"
 )
 
 // Options are what kaas diff and kaas apply share.
 type Options struct {
-	// Set is the name of the set of manifests. Resources that are created without one are never pruned.
-	Set           string
+	// Set is the name of the set of manifests. It owns what it creates, and adopts what no set owns.
+	Set string
+	// TakeOver names another set, from which this one takes the resources that it has manifests for.
+	TakeOver      string
 	Prune         bool
 	AllowDataLoss bool
 }
@@ -69,6 +73,8 @@ type Change struct {
 	File   string        `json:"file,omitempty"`
 	Line   int           `json:"line,omitempty"`
 	Fields []FieldChange `json:"fields,omitempty"`
+	// Effects are the consequences that the fields do not show.
+	Effects []string `json:"effects,omitempty"`
 	// Refused is the reason for which the change cannot be made.
 	Refused string `json:"refused,omitempty"`
 	// Written is set by kaas apply once the broker has stored the change.
@@ -81,7 +87,10 @@ type Change struct {
 	// secret is the change of the Secret with a user's password, or nil.
 	secret *Change
 	// renamed says that the manifest has another metadata.name than its resource.
-	renamed bool
+	renamed  bool
+	isImport bool
+	// effects are those that the rules name. The broker's replace the ones that were found here.
+	effects []rules.Effect
 }
 
 // FieldChange is a field that is added, removed or changed. Each ACL is a field of its own.
@@ -103,6 +112,38 @@ func newPlan(options Options) *Plan {
 func (p *Plan) note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
+
+// addEffects shows the effects of the changes, and what stays in force beside an unchanged manifest.
+func (p *Plan) addEffects() {
+	var schemas []*meta.KafkaSchema
+	for _, object := range p.after(p.Changes) {
+		if schema, ok := object.(*meta.KafkaSchema); ok {
+			schemas = append(schemas, schema)
+		}
+	}
+	for _, c := range p.Changes {
+		for _, effect := range c.effects {
+			if effect.Loss {
+				p.Losses = append(p.Losses, loss.Loss{Kind: c.Kind, Name: c.running.Meta().Name, Reason: effect.Text})
+			} else {
+				c.Effects = append(c.Effects, effect.Text)
+			}
+		}
+		if c.Kind != meta.KindSchema || c.Action != Update || !slices.ContainsFunc(c.Fields, isOfSchemaText) {
+			continue
+		}
+		for _, follower := range manifests.Followers(schemas, c.Name.Name) {
+			c.Effects = append(c.Effects, fmt.Sprintf("%v imports it, and follows", nameOf(follower)))
+		}
+	}
+	for _, c := range p.kept {
+		for _, effect := range c.effects {
+			p.note("%v: %s", c.Name, effect.Text)
+		}
+	}
+}
+
+func isOfSchemaText(f FieldChange) bool { return f.Field == schemaField || f.Field == referencesField }
 
 func isError(f validate.Finding) bool { return f.Severity == "error" }
 

@@ -41,15 +41,18 @@ func (p *Plan) changesSection() section {
 func (c *Change) lines() []string {
 	mark := map[Action]string{Create: "+", Restore: "+", Update: "~", Prune: "-"}[c.Action]
 	heading := fmt.Sprintf("%s %s %v", mark, c.Action, c.Name)
-	switch {
-	case c.Action == Restore:
+	if c.Action == Restore {
 		heading += " from the trash"
-	case c.Action == Prune:
-		return []string{heading}
 	}
-	lines := []string{heading + " (" + place(c.File, c.Line) + ")"}
+	if c.Action != Prune {
+		heading += " (" + place(c.File, c.Line) + ")"
+	}
+	lines := []string{heading}
 	for _, f := range c.Fields {
 		lines = f.appendLines(lines)
+	}
+	for _, effect := range c.Effects {
+		lines = append(lines, "*     "+effect)
 	}
 	return lines
 }

@@ -2,6 +2,7 @@ package validate
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -83,7 +84,7 @@ func TestSchemaFilesBringTheirImports(t *testing.T) {
 		order: "common/money.proto PROTOBUF units/unit.proto=units/unit.proto; o PROTOBUF common/money.proto=common/money.proto; " + unit,
 		order + fromFile("money", "../proto/common/money.proto"):                                                        "money PROTOBUF units/unit.proto=units/unit.proto; o PROTOBUF common/money.proto=money; " + unit,
 		order + "  references: [{name: common/money.proto, subject: elsewhere}]":                                        "o PROTOBUF common/money.proto=elsewhere",
-		fromFile("o", "../avro/orders/order.avsc"):                                                                      "o shop.Address=shop.Address shop.Country=shop.Country; shop.Address shop.Country=shop.Country; shop.Country",
+		fromFile("o", "../avro/orders/order.avsc"):                                                                      "o shop.Country=shop.Country shop.Address=shop.Address; shop.Address shop.Country=shop.Country; shop.Country",
 		fromFile("e", "../avro/events.avsc") + "  subject: ':.team:e'\n" + fromFile("c", "../avro/common/country.AVSC"): ":.team:e shop.Country=:.:c; c",
 		fromFile("r", "../avro/record.json"):                                                                            "r",
 		fromFile("o", "../json/order.json"):                                                                             "kafka/point.yaml JSON; o JSON ./parts/to.json=parts/to.json; parts/to.json JSON ../../kafka/point.yaml=kafka/point.yaml",
@@ -105,8 +106,8 @@ func TestSchemaFilesBringTheirImports(t *testing.T) {
 		expect(t, "validate", report, "")
 
 		var rendered, fromWindows strings.Builder
-		testutil.Must(t, s.Render(&rendered))
-		testutil.Must(t, readSet(t, repository(t, manifests, windows)).Render(&fromWindows))
+		testutil.Must(t, s.Render(&rendered, io.Discard))
+		testutil.Must(t, readSet(t, repository(t, manifests, windows)).Render(&fromWindows, io.Discard))
 		if text := rendered.String(); text != fromWindows.String() || strings.Contains(text, "schemaFile") || strings.Contains(text, `"true"`) {
 			t.Errorf("%s\n%s", text, &fromWindows)
 		}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"kaas/meta"
@@ -30,12 +32,17 @@ type Schemas struct {
 	undecided string
 	// present has the subjects whose manifest would change nothing in the registry.
 	present map[string]bool
+	// versions has the version that each subject's manifest stands for, and added the new ones.
+	versions map[string]int32
+	added    map[string]bool
+	// running has the broker's KafkaSchemas by subject, if they are known.
+	running map[string]*meta.KafkaSchema
 }
 
 func newSchemas(dir string) *Schemas {
 	s := &Schemas{
 		checker: *newChecker(), dir: dir, registry: newMemoryRegistry(), levels: map[string]check.Level{},
-		undecided: severityError, present: map[string]bool{},
+		undecided: severityError, present: map[string]bool{}, versions: map[string]int32{}, added: map[string]bool{},
 	}
 	s.onlySchemas, s.Changed = true, new(0)
 	return s
@@ -44,6 +51,10 @@ func newSchemas(dir string) *Schemas {
 type schemaManifest struct {
 	registry.Manifest
 	document
+	isImport bool
+	// follows is the changed subject that a KafkaSchema of another set imports, or "". The place is then
+	// that of the change.
+	follows string
 }
 
 // ReadSchemas fails if there is no manifest, because the path is then likely wrong. What is wrong
@@ -80,7 +91,7 @@ func (c *checker) schemaManifests(resources []resource) []schemaManifest {
 		c.addNote(r)
 		spec, err := manifests.Spec(object)
 		spec.Subject = state.Canonical(spec.Subject)
-		m := schemaManifest{spec, r.document}
+		m := schemaManifest{Manifest: spec, document: r.document, isImport: r.isImport}
 		other, taken := bySubject[m.Subject]
 		switch {
 		case err != nil:
@@ -104,6 +115,35 @@ func (c *checker) schemaManifests(resources []resource) []schemaManifest {
 	return ordered
 }
 
+// addRunning adds the broker's KafkaSchemas that would get a new version with a changed one. They come
+// last, each after those that it refers to.
+func (s *Schemas) addRunning(running []*meta.KafkaSchema) {
+	s.running = map[string]*meta.KafkaSchema{}
+	for _, schema := range running {
+		subject := state.Canonical(schema.KafkaName())
+		s.running[subject], s.versions[subject] = schema, manifests.VersionOf(schema)
+	}
+	causes, own := map[*meta.KafkaSchema]schemaManifest{}, map[string]bool{}
+	for _, m := range s.manifests {
+		own[m.Subject] = true
+		if was := s.running[m.Subject]; was != nil && was.Spec.Schema == m.Schema && len(was.Spec.References) == len(m.References) {
+			continue
+		}
+		for _, follower := range manifests.Followers(running, m.Subject) {
+			causes[follower] = m
+		}
+	}
+	ordered, _ := manifests.Ordered(slices.Collect(maps.Keys(causes)))
+	for _, follower := range ordered {
+		spec, err := manifests.Spec(follower)
+		spec.Subject = state.Canonical(spec.Subject)
+		// One that is refused already is not this change's fault.
+		if ready := meta.ReadyCondition(follower); err == nil && !own[spec.Subject] && ready != nil && ready.Status == "True" {
+			s.manifests = append(s.manifests, schemaManifest{Manifest: spec, document: causes[follower].document, follows: causes[follower].Subject})
+		}
+	}
+}
+
 func (m schemaManifest) target(to registry.ManifestReference) string {
 	return state.Qualify(state.ContextOf(m.Subject), to.Subject)
 }
@@ -115,6 +155,10 @@ func (c *checker) addSchema(m schemaManifest, severity, format string, args ...a
 
 // judge applies a manifest, and reports whether it adds a version. about is appended to a refusal.
 func (s *Schemas) judge(ctx context.Context, m schemaManifest, about string) (added bool, _ error) {
+	if m.follows != "" {
+		about = fmt.Sprintf(" Its KafkaSchema %s imports %s.", m.Name, m.follows)
+	}
+	m.Manifest = m.Pinned(func(subject string) int32 { return s.versions[subject] })
 	before := s.registry.fork()
 	registered, err := s.registry.apply(ctx, m.Manifest)
 	if err != nil {
@@ -125,8 +169,9 @@ func (s *Schemas) judge(ctx context.Context, m schemaManifest, about string) (ad
 		s.addSchema(m, severity, "%s.%s", strings.TrimSuffix(err.Error(), "."), about)
 		return false, err
 	}
-	s.present[m.Subject] = s.registry.offset == before.offset && registered.Version == registered.LatestVersion
 	added = s.registry.versions() > before.versions()
+	s.present[m.Subject] = (s.registry.offset == before.offset || m.isImport && !added) && registered.Version == registered.LatestVersion
+	s.versions[m.Subject], s.added[m.Subject] = registered.Version, added
 	if added {
 		*s.Changed++
 	}
@@ -150,7 +195,10 @@ func (s *Schemas) judge(ctx context.Context, m schemaManifest, about string) (ad
 func (s *Schemas) judgeLevel(ctx context.Context, m schemaManifest, before *memoryRegistry, about string) {
 	old, known := s.levels[m.Subject]
 	level, err := check.ParseLevel(m.Compatibility)
-	if !known || err != nil || includes(level, old) { // without a level, the manifest leaves it alone
+	if m.Compatibility == "" { // the subject inherits its level, or keeps one that no manifest has set
+		level, err = check.ParseLevel(s.registry.image.Config(m.Subject).Level)
+	}
+	if !known || err != nil || m.isImport || includes(level, old) {
 		return
 	}
 	text := fmt.Sprintf("the manifest lowers compatibility from %s to %s", old, level)

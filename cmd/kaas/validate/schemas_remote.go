@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"golang.org/x/sync/errgroup"
 
 	"kaas/cmd/kaas/cli"
+	"kaas/meta"
+	"kaas/registry"
 	"kaas/registry/check"
 	"kaas/registry/state"
 )
@@ -52,6 +55,9 @@ func (s *Schemas) CompareWithRegistry(ctx context.Context, remote *cli.SchemaSes
 		}
 		wanted = nil
 		for _, subject := range subjects {
+			if err := s.markSettings(ctx, remote, &subject); err != nil {
+				return err
+			}
 			if err := s.restore(subject); err != nil {
 				return fmt.Errorf("subject %s of the registry cannot be used: %w", subject.name, err)
 			}
@@ -66,6 +72,41 @@ func (s *Schemas) CompareWithRegistry(ctx context.Context, remote *cli.SchemaSes
 		_, _ = s.judge(context.WithoutCancel(ctx), m, "") // it reports the refusal, and --timeout is for the registry
 	}
 	return nil
+}
+
+// markSettings tells the registry in memory which settings of a subject are a manifest's, as the real
+// one knows, and what the subject inherits without them.
+func (s *Schemas) markSettings(ctx context.Context, remote *cli.SchemaSession, subject *remoteSubject) error {
+	at := slices.IndexFunc(s.manifests, func(m schemaManifest) bool { return m.Subject == subject.name })
+	if at < 0 || subject.config == nil {
+		return nil
+	}
+	m, was := s.manifests[at], &meta.KafkaSchema{}
+	if running := s.running[subject.name]; running != nil {
+		was = running
+	}
+	subject.config[registry.LevelMark] = m.Compatibility+was.Spec.Compatibility != ""
+	subject.config[registry.PolicyMark] = m.Policy+was.Spec.CompatibilityPolicy != ""
+	endsLevel, endsPolicy := m.Compatibility == "" && was.Spec.Compatibility != "", m.Policy == "" && was.Spec.CompatibilityPolicy != ""
+	if !endsLevel && !endsPolicy {
+		return nil
+	}
+	scope := state.Join(state.ContextOf(subject.name), "")
+	inherited := map[string]any{}
+	var err error
+	if scope == "" {
+		err = remote.Get(ctx, "/config", &inherited)
+	} else {
+		inherited, err = setting(ctx, remote, "/config", scope, registry.LevelField)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was checked: the level that subject %s inherits: %w", subject.name, err)
+	}
+	key := logKey{Type: "CONFIG"}
+	if scope != "" {
+		key.Subject = &scope
+	}
+	return s.registry.write(logEntry{key, inherited})
 }
 
 func downloadSubjects(ctx context.Context, remote *cli.SchemaSession, names []string, withSettings map[string]bool) ([]remoteSubject, error) {

@@ -146,7 +146,6 @@ func TestSchemaChangesGetTheSameVerdictOfflineAndFromARegistry(t *testing.T) {
 
 		"altered values":  {wide, narrow, []string{"error: subject p: ", "FIELD_VALUES_MAY_CHANGE", "compatibilityPolicy=LENIENT", "fails"}},
 		"made lenient":    {wide, lenient(narrow), []string{"warning: subject p: FIELD_VALUES_MAY_CHANGE", "sets compatibilityPolicy to LENIENT", "passes"}},
-		"lenient before":  {lenient(wide), narrow, []string{"warnings: 1", "passes"}},
 		"strict again":    {lenient(wide), strings.Replace(lenient(narrow), "LENIENT", "STRICT", 1), []string{"FIELD_VALUES_MAY_CHANGE", "fails"}},
 		"misspelt policy": {wide, strings.Replace(lenient(wide), "LENIENT", "LAX", 1), []string{"spec.compatibilityPolicy", "fails"}},
 
@@ -154,7 +153,6 @@ func TestSchemaChangesGetTheSameVerdictOfflineAndFromARegistry(t *testing.T) {
 		"lowered to pass":  {order, avro("Order", "compatibility: NONE", idField, noteField), []string{"from BACKWARD to NONE, and only that lets its schema pass", missingRule, "passes"}},
 		"raised":           {order, avro("Order", "compatibility: FULL_TRANSITIVE", idField), []string{"warnings: 0", "passes"}},
 		"raised and broke": {order, avro("Order", "compatibility: FULL"), []string{missingRule, "fails"}},
-		"level left alone": {avro("Order", "compatibility: FULL", idField), avro("Order", ""), []string{missingRule, "fails"}},
 
 		"both changed":        {user(0) + address, user(0, safeField) + avro("Address", "", idField, safeField), []string{"new versions: 2", "passes"}},
 		"both with a pin":     {user(1) + address, user(2) + avro("Address", "", idField, safeField), []string{"new versions: 2, errors: 0, warnings: 0", "passes"}},
@@ -172,6 +170,14 @@ func TestSchemaChangesGetTheSameVerdictOfflineAndFromARegistry(t *testing.T) {
 			t.Errorf("%s: the check has changed the registry", name)
 		}
 	}
+
+	// A setting ends with its line. The REST API does not say which settings are a manifest's.
+	without := func(before, after string) string {
+		return outcome(t, directoryWith(t, after), offline(t, Baseline{Dir: directoryWith(t, before)}))
+	}
+	has(t, "policy removed", without(lenient(wide), narrow), "FIELD_VALUES_MAY_CHANGE", "fails")
+	has(t, "level removed", without(avro("Order", "compatibility: FULL", idField), avro("Order", "")),
+		"lowers compatibility from FULL to BACKWARD", "passes")
 }
 
 func TestSchemaCheckUsesWhatOnlyARegistryKnows(t *testing.T) {

@@ -38,7 +38,7 @@ func (s *Set) CheckAgainst(ctx context.Context, old *Set) error {
 	}
 	for i, before := range inForce {
 		// With errors, its manifest may be in a file that was not read.
-		if !stays[before] && len(s.unread) == 0 {
+		if !stays[before] && len(s.unread) == 0 && rules.PruneMark(before) == "" {
 			s.checkChange(ctx, &policies, oldResources[i], rules.Change{Before: before}, severityError)
 		}
 	}

@@ -1,6 +1,7 @@
 package validate
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,7 +30,7 @@ func (f files) write(t *testing.T) string {
 
 func readSet(t *testing.T, dir string) *Set {
 	t.Helper()
-	s, err := ReadSet(dir)
+	s, err := ReadSet([]string{dir}, nil)
 	testutil.Must(t, err)
 	return s
 }
@@ -77,11 +78,11 @@ func TestDoubtAboutCompletenessIsAnError(t *testing.T) {
 	} {
 		s := readSet(t, f.write(t))
 		var out strings.Builder
-		if s.Result().Errors == 0 || s.Render(&out) == nil || out.Len() > 0 {
+		if s.Result().Errors == 0 || s.Render(&out, io.Discard) == nil || out.Len() > 0 {
 			t.Errorf("%s: %+v", about, s.Result().Findings)
 		}
 	}
-	if _, err := ReadSet(filepath.Join(t.TempDir(), "absent")); err == nil {
+	if _, err := ReadSet([]string{filepath.Join(t.TempDir(), "absent")}, nil); err == nil {
 		t.Error("a missing directory was read")
 	}
 	expect(t, "an empty directory", readSet(t, t.TempDir()).Result(), "")
@@ -97,7 +98,7 @@ func TestUnrelatedYAMLIsSkipped(t *testing.T) {
 		"real/mkdocs.yml":           "site_name: x\nmarkdown_extensions:\n- emoji:\n    index: !!python/name:material.twemoji\n",
 		"real/playbook.yml":         "---\n- hosts: all\n  tasks: []\n",
 		"real/compose.yaml":         "services:\n  kaas: {image: kaas}\n",
-		"real/kustomization.yaml":   "patches:\n- path: p\n  target:\n    kind: KafkaTopic\n",
+		"real/patches.yaml":         "patches:\n- path: p\n  target:\n    kind: KafkaTopic\n",
 		"real/Chart.yaml":           "apiVersion: v2\nname: shop\n",
 		"real/templates/app.yaml":   "{{- if .Values.on }}\n---\napiVersion: apps/v1\nkind: Deployment\nspec:\n  {{- toYaml . }}\n{{- end }}\n",
 		"real/templates/login.yaml": "apiVersion: v1\nkind: Secret\nmetadata:\n  name: {{ .Release.Name }}\n",
@@ -192,10 +193,50 @@ func TestRenderedManifestsAreTheSameSet(t *testing.T) {
 		"---\napiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {password: p}\n"
 	s := readSet(t, files{"a.yaml": content}.write(t))
 	var first, second strings.Builder
-	testutil.Must(t, s.Render(&first))
-	testutil.Must(t, readSet(t, files{"a.yaml": first.String()}.write(t)).Render(&second))
+	testutil.Must(t, s.Render(&first, io.Discard))
+	testutil.Must(t, readSet(t, files{"a.yaml": first.String()}.write(t)).Render(&second, io.Discard))
 	if first.String() != second.String() || strings.Count(first.String(), "kind:") != 3 || strings.Contains(first.String(), "status") {
 		t.Errorf("%s\n%s", &first, &second)
 	}
-	testutil.Must(t, readSet(t, t.TempDir()).CheckSchemas(t.Context(), nil))
+	testutil.Must(t, readSet(t, t.TempDir()).CheckSchemas(t.Context(), nil, nil))
+}
+
+func TestWhatAnotherToolMustCompleteIsRefused(t *testing.T) {
+	t.Parallel()
+	user := manifest("KafkaUser", "u", "  authentication: {type: scram-sha-512, password: {name: s}}")
+	withPassword := func(value string) files {
+		return files{"a.yaml": user + "---\napiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData:\n  password: " + value}
+	}
+	for want, f := range map[string]files{
+		"kustomize build":  {"overlay/kustomization.yaml": "resources: []\n", "overlay/a.yaml": topic("a", "partitions: 1")},
+		"SOPS":             {"a.yaml": topic("a", "partitions: 1") + "sops: {version: 3.9.0}\n"},
+		"tag !ENV is":      {"a.yaml": topic("a", "partitions: !ENV COUNT")},
+		"YAML tag !ENV":    withPassword("!ENV PASSWORD"),
+		"placeholder ${":   withPassword("${APP_PASSWORD}"),
+		"placeholder <pat": withPassword("<path:kv/app#password>"),
+	} {
+		expect(t, want, readSet(t, f.write(t)).Result(), "error: "+want)
+	}
+}
+
+func TestSetOfSeveralPaths(t *testing.T) {
+	t.Parallel()
+	dir := files{"a/a.yaml": topic("a", "partitions: 1"), "b.yaml": topic("b", "partitions: 1")}.write(t)
+	paths := []string{dir + "/a", dir + "/b.yaml", dir + "/a/a.yaml", "-"}
+	s, err := ReadSet(paths, strings.NewReader(topic("c", "partitions: 1")))
+	testutil.Must(t, err)
+	if expect(t, "the set", s.Result(), ""); len(s.Manifests) != 3 {
+		t.Errorf("got %+v", s.Manifests)
+	}
+}
+
+func TestRenderPrintsEverything(t *testing.T) {
+	t.Parallel()
+	const other = "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: app}\n"
+	s := readSet(t, files{"a.yaml": topic("a\n  finalizers: [shop.example/keep]", "partitions: 1") + other}.write(t))
+	var out strings.Builder
+	testutil.Must(t, s.Render(&out, io.Discard))
+	if !strings.Contains(out.String(), "shop.example/keep") || !strings.HasSuffix(out.String(), other) {
+		t.Error(&out)
+	}
 }

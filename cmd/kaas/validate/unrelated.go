@@ -43,7 +43,8 @@ func isUnrelated(documents []filestore.InspectedDocument) bool {
 }
 
 func isForeignText(text string, failure error) bool {
-	if !utf8.ValidString(text) || strings.ContainsRune(text, 0) { // encrypted, or zeroed by a crash
+	// It is encrypted, or zeroed by a crash.
+	if !utf8.ValidString(text) || strings.ContainsRune(text, 0) || errors.Is(failure, filestore.ErrSOPS) {
 		return false
 	}
 	text = strings.TrimPrefix(text, "\ufeff")
@@ -108,6 +109,8 @@ func (c *checker) checkSkipped(path string) {
 			c.unreadable(path, err)
 		} else if holdsResource(content) {
 			c.add(path, 0, severityError, "a manifest in a .json file is not read; rename it to .yaml")
+		} else if strings.Contains(content, `"apiVersion"`) && strings.Contains(content, `"kind"`) {
+			c.unrelated = append(c.unrelated, path)
 		}
 	}
 }

@@ -43,7 +43,9 @@ type checker struct {
 	seen      map[string]bool // files, by their absolute path
 	resources []resource
 	configs   []*config.Broker
-	base      string // of the resources that are being read
+	// foreign are the objects of other programs, and unrelated the files that hold none and cannot be read.
+	foreign, unrelated []string
+	base               string // of the resources that are being read
 	// refused has the places of the resources that would not become Ready.
 	refused map[string]bool
 	// isSet is for kaas apply, which may delete what is absent. Whatever may hide a manifest is then
@@ -60,14 +62,7 @@ func newChecker() *checker {
 // Paths checks files and directories; "-" is stdin. What is wrong with them is in the report.
 func Paths(paths []string, stdin io.Reader) *Report {
 	c := newChecker()
-	for _, path := range paths {
-		if path == "-" {
-			c.base = ""
-			c.readManifests("<stdin>", stdin)
-		} else {
-			c.readPath(path)
-		}
-	}
+	c.readAll(paths, stdin)
 	c.inlineSchemaFiles()
 	for _, resources := range byNamespace(c.resources) {
 		c.check(c.withoutDuplicates(resources))
@@ -79,6 +74,18 @@ func Paths(paths []string, stdin io.Reader) *Report {
 func (c *checker) Result() *Report {
 	slices.SortStableFunc(c.Findings, func(a, b Finding) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line)) })
 	return &c.Report
+}
+
+// readAll takes "-" for stdin.
+func (c *checker) readAll(paths []string, stdin io.Reader) {
+	for _, path := range paths {
+		if path == "-" {
+			c.base = ""
+			c.readManifests("<stdin>", stdin)
+		} else {
+			c.readPath(path)
+		}
+	}
 }
 
 func (c *checker) readPath(path string) {
@@ -98,6 +105,11 @@ func (c *checker) readDirectory(dir string) {
 		c.unreadable(dir, err)
 	} else if c.isSet && len(entries) == 0 && isSubmodule(dir) {
 		c.add(dir, 0, severityError, "this git submodule is not checked out; run git submodule update --init")
+	}
+	for _, entry := range entries {
+		if !entry.IsDir() && c.refusesKustomization(filepath.Join(dir, entry.Name())) {
+			return
+		}
 	}
 	for _, entry := range entries {
 		name, path := entry.Name(), filepath.Join(dir, entry.Name())
@@ -129,7 +141,20 @@ func (c *checker) unreadable(path string, err error) {
 	c.add(path, 0, severityError, "cannot read it: "+err.Error())
 }
 
+// refusesKustomization reports the file by which Kustomize builds a directory. Its patches look like
+// whole manifests, and would replace each spec with a part of it.
+func (c *checker) refusesKustomization(path string) bool {
+	if !c.isSet || !slices.Contains([]string{"kustomization.yaml", "kustomization.yml", "Kustomization"}, filepath.Base(path)) {
+		return false
+	}
+	c.add(path, 0, severityError, fmt.Sprintf("Kustomize has to build this directory first; run kustomize build %s | kaas apply -", filepath.Dir(path)))
+	return true
+}
+
 func (c *checker) readFile(path string) {
+	if c.refusesKustomization(path) {
+		return
+	}
 	if absolute, err := filepath.Abs(path); err == nil {
 		if c.seen[absolute] {
 			return
@@ -164,7 +189,11 @@ func (c *checker) readManifests(name string, in io.Reader) {
 		return
 	}
 	text := yamltext.Decoded(string(content))
-	if c.hasConflict(name, text) || isUnrelated(documents) {
+	if c.hasConflict(name, text) {
+		return
+	}
+	if isUnrelated(documents) {
+		c.unrelated = append(c.unrelated, name)
 		return
 	}
 	if c.isSet && strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")) == "" {
@@ -174,6 +203,9 @@ func (c *checker) readManifests(name string, in io.Reader) {
 	for _, d := range documents {
 		place := document{name, line, d.Text}
 		line += strings.Count(d.Text, "\n")
+		if d.Object == nil && d.Err == nil && d.Kind != "" {
+			c.foreign = append(c.foreign, d.Text)
+		}
 		switch {
 		case c.onlySchemas && d.Object != nil && d.Object.ResourceKind() != meta.KindSchema:
 		case c.onlySchemas && d.Object == nil && d.Err == nil:

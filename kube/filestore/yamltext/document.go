@@ -14,7 +14,9 @@ type Document struct {
 	Text string
 	// Tree has JSON values that the caller may change. It is nil for an empty document.
 	Tree map[string]any
-	root *yaml.Node
+	// UnknownTag is the first tag such as !ENV, or "". See UnknownTagOf.
+	UnknownTag string
+	root       *yaml.Node
 }
 
 // Read parses one result of SplitDocuments.
@@ -23,8 +25,9 @@ func (r *Reader) Read(text string) (Document, error) {
 	if err != nil || root == nil {
 		return Document{Text: text}, err
 	}
+	r.unknownTag = ""
 	tree, err := r.mapping(root, 0, false)
-	return Document{text, tree, root}, err
+	return Document{text, tree, r.unknownTag, root}, err
 }
 
 // AnchorHolders returns the top-level keys of a document below which an anchor is defined.

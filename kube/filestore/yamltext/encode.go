@@ -22,7 +22,7 @@ func DocumentFromJSON(raw []byte) (Document, error) {
 		return Document{}, err
 	}
 	tree, err := new(Reader).mapping(root, 0, false)
-	return Document{text, tree, root}, err
+	return Document{Text: text, Tree: tree, root: root}, err
 }
 
 func encodeJSON(raw []byte) (string, *yaml.Node, error) {

@@ -1,6 +1,7 @@
 package yamltext
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ import (
 type Reader struct {
 	values     int // estimated, of all documents so far
 	aliasBytes int
+	unknownTag string // of the current document
 	// Lists says that a document may be a List, and so as large as a file.
 	Lists bool
 	// PlainWords keeps y, no, on and the like as text, as YAML 1.2 does.
@@ -172,6 +174,17 @@ func FirstWord(name string) string {
 	return name
 }
 
+// unknownTagKey is the only key of the mapping that stands for a value with a tag such as !ENV. Another
+// tool was meant to replace that value, so its text must not be taken for it.
+const unknownTagKey = "unknown YAML tag"
+
+// UnknownTagOf returns the tag that a value of a tree stands for.
+func UnknownTagOf(value any) (tag string, tagged bool) {
+	mapping, _ := value.(map[string]any)
+	tag, tagged = mapping[unknownTagKey].(string)
+	return tag, tagged
+}
+
 // convert returns a node as JSON values. Nothing in the result is shared.
 func (r *Reader) convert(node *yaml.Node, depth int, aliased bool) (any, error) {
 	if depth > limits.YAMLDepth {
@@ -181,6 +194,13 @@ func (r *Reader) convert(node *yaml.Node, depth int, aliased bool) (any, error) 
 		if r.aliasBytes += limits.YAMLAliasValueBytes + len(node.Value); r.aliasBytes > limits.YAMLAliasBytes {
 			return nil, fmt.Errorf("YAML: line %d: the aliases of the file expand to more than %d bytes; use fewer of them, or split the file", node.Line, limits.YAMLAliasBytes)
 		}
+	}
+	if tag := node.Tag; len(tag) > 1 && tag[0] == '!' && tag[1] != '!' {
+		if node.Value == "" && len(node.Content) == 0 { // it may be a password without quotes
+			tag = "!..."
+		}
+		r.unknownTag = cmp.Or(r.unknownTag, Clip(tag, ReportedNameBytes))
+		return map[string]any{unknownTagKey: Clip(tag, ReportedNameBytes)}, nil
 	}
 	switch node.Kind {
 	case yaml.AliasNode:

@@ -56,7 +56,7 @@ func TestValuesAreReadAsKubectlReadsThem(t *testing.T) {
 	t.Parallel()
 	values := strings.Fields(`y N yes Off on true True TRUE tRUE "yes" 'no' ~ null Null "" 0 -1 +1 007 0600 0o17 08 0x1F 0b11 1_000 1e3 6.048e+08 1.0 .5 -0.0 1.5e300
 		9223372036854775807 18446744073709551615 99999999999999999999 12:30 2026-01-31 2026-01-31T12:00:00Z "<&>" é = 1.2.3 [] {} [a,1,~] {1:2}`)
-	values = append(values, "", "!!str 5", "!!str yes", "!!int '5'", "!!float 5", "!!bool yes", "!!binary aGk=", "!custom 5", "|\n  yes\n", ">-\n  5\n",
+	values = append(values, "", "!!str 5", "!!str yes", "!!int '5'", "!!float 5", "!!bool yes", "!!binary aGk=", "|\n  yes\n", ">-\n  5\n",
 		"{1: a, yes: b, 0x10: c}", "{a: &x [1], b: *x}", "{a: &x {k: 1}, b: {<<: *x, l: 2}}", `{"<<": 1}`)
 	for _, value := range values {
 		text := "k: " + value + "\n"

@@ -1,5 +1,7 @@
 package avroschema
 
+import "kaas/internal/jsontree"
+
 // Outline has the named types of one text, read without its references.
 type Outline struct {
 	// Top are defined at the top level, or as branches of a union there.
@@ -37,4 +39,19 @@ func ReadOutline(text string) (Outline, error) {
 		}
 	}
 	return outline, nil
+}
+
+// ListedTypes returns the text of each type that a list at the top level defines. It returns none for
+// a text that is no list.
+func ListedTypes(text string) (texts []string, _ error) {
+	tree, err := new(Parser).readJSON(text, false)
+	if err != nil || tree.Kind != jsontree.Array {
+		return nil, err
+	}
+	for _, item := range tree.Items {
+		if item.Kind == jsontree.Object && item.Member("name") != nil {
+			texts = append(texts, string(item.Append(nil, jsontree.Style{})))
+		}
+	}
+	return texts, nil
 }

@@ -30,10 +30,13 @@ type file struct {
 	avro         avroschema.Outline
 	// ids are the values of $id in a JSON Schema.
 	ids []string
+	// parts are the named types of an Avro file that is a list, and whole is that file for each of them.
+	parts []*file
+	whole *file
 }
 
 func (f *file) sameAs(other *file) bool {
-	return f == other || f.path != "" && f.path == other.path || f.text == other.text && len(f.imports) == 0
+	return f == other || f.path != "" && f.path == other.path && f.text == other.text || f.text == other.text && len(f.imports) == 0
 }
 
 // decode sets the format and reads the outline.
@@ -63,7 +66,31 @@ func (f *file) decode(wanted format.Type) (err error) {
 	if wanted != "" && wanted != f.format {
 		return fmt.Errorf("by its extension it is %s, and not %.40s", f.format, wanted)
 	}
-	return f.readOutline()
+	if err := f.readOutline(); err != nil || f.format != format.Avro {
+		return err
+	}
+	return f.split()
+}
+
+// split makes a schema of each type in a list. Confluent's Python client cannot import a list.
+func (f *file) split() error {
+	texts, err := avroschema.ListedTypes(f.text)
+	for _, text := range texts {
+		part := &file{path: f.path, name: f.name, format: format.Avro, text: text, whole: f}
+		if err := part.readOutline(); err != nil {
+			return err
+		}
+		f.parts = append(f.parts, part)
+	}
+	return err
+}
+
+// partWith returns the part of a list that matches, or else the file itself.
+func (f *file) partWith(matches func(*file) bool) *file {
+	if at := slices.IndexFunc(f.parts, matches); at >= 0 {
+		return f.parts[at]
+	}
+	return f
 }
 
 func yamlToJSON(text string) (string, error) {

@@ -105,10 +105,17 @@ func (r *resolver) findAvro(n *node, fullName string) (*file, error) {
 		func(f *file) bool { return f.avro.Defined[name] },
 		func(f *file) bool { return f.avro.Defined[avroschema.Name{Simple: name.Simple}] },
 	} {
-		if f, err := only(r.namedFiles(n, defines)); f != nil || err != nil {
-			return f, err
+		if whole := n.file.whole; whole != nil && defines(whole) {
+			return whole.partWith(defines), nil
 		}
-		f, err := n.search(func(path string) (*file, error) {
+		f, err := only(r.namedFiles(n, defines))
+		if f != nil {
+			return f.partWith(defines), nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		f, err = n.search(func(path string) (*file, error) {
 			if extension(path) != ".avsc" {
 				return nil, nil
 			}
@@ -119,7 +126,7 @@ func (r *resolver) findAvro(n *node, fullName string) (*file, error) {
 			if err != nil || !defines(f) {
 				return nil, nil
 			}
-			return f, nil
+			return f.partWith(defines), nil
 		})
 		if f != nil || err != nil {
 			return f, err

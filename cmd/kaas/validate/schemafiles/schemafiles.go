@@ -47,8 +47,10 @@ type node struct {
 	tree   *tree
 	// file has no path if the text is in the manifest. It is nil after a failure to read it.
 	file *file
-	done bool
-	err  error
+	// isImport is set if the manifest was made for an import.
+	isImport bool
+	done     bool
+	err      error
 	// closure has the direct and indirect imports, each after those that it needs.
 	closure []edge
 	// needsRegistry is set if the closure lacks what spec.references names.
@@ -202,6 +204,21 @@ func (r *resolver) addReferences(n *node) error {
 			return err
 		}
 	}
+	if n.file.format == format.Avro { // Confluent's JavaScript client resolves no import of an import
+		spec.References = explicit
+		for _, e := range n.closure {
+			if !slices.ContainsFunc(explicit, func(to meta.SchemaReference) bool { return to.Name == e.name }) {
+				spec.References = append(spec.References, meta.SchemaReference{Name: e.name, Subject: subjectFrom(n, e.target)})
+			}
+		}
+	}
+	// An import is judged as a part of each schema that follows it. A level of its own must not refuse
+	// what theirs allows.
+	for _, e := range n.closure {
+		if e.target.isImport && !n.isImport && spec.Compatibility != "" {
+			e.target.schema.Spec.Compatibility = string(check.None)
+		}
+	}
 	return nil
 }
 
@@ -218,7 +235,7 @@ func (r *resolver) manifestOf(importer *node, name string, f *file) (_ *node, is
 	if f.path == "" {
 		return r.named[slices.IndexFunc(r.named, func(n *node) bool { return n.file == f })], false, nil
 	}
-	if holders := r.byPath[f.path]; len(holders) > 0 {
+	if holders := r.byPath[f.path]; len(holders) > 0 && f.whole == nil {
 		return holders[0], false, nil
 	}
 	if holder != nil {
@@ -227,7 +244,10 @@ func (r *resolver) manifestOf(importer *node, name string, f *file) (_ *node, is
 	}
 	schema := meta.NewKafkaSchema(subject)
 	schema.Metadata.Namespace, schema.Metadata.Labels = importer.schema.Metadata.Namespace, maps.Clone(importer.schema.Metadata.Labels)
-	r.bySubject[subject] = &node{schema: schema, tree: importer.tree, file: f}
+	if f.whole != nil { // earlier releases gave this subject the whole list
+		schema.Spec.Compatibility = string(check.None)
+	}
+	r.bySubject[subject] = &node{isImport: true, schema: schema, tree: importer.tree, file: f}
 	return r.bySubject[subject], true, nil
 }
 

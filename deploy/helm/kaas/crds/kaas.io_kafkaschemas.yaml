@@ -57,8 +57,8 @@ spec:
             description: The desired state.
             properties:
               compatibility:
-                description: The subject's compatibility level. If omitted, the level
-                  stays as it is.
+                description: The subject's compatibility level. It ends when this
+                  field is removed.
                 enum:
                 - NONE
                 - BACKWARD
@@ -69,8 +69,8 @@ spec:
                 - FULL_TRANSITIVE
                 type: string
               compatibilityPolicy:
-                description: LENIENT also accepts changes that alter values. If omitted,
-                  the policy stays as it is.
+                description: LENIENT also accepts changes that alter values. It ends
+                  when this field is removed.
                 enum:
                 - STRICT
                 - LENIENT
