@@ -328,8 +328,8 @@ func disturbedUsers() *disturbedScript {
 				}
 				u := object.(*meta.KafkaUser)
 				record, _ := auth.KeyRecordFromStatus(u.Status.PasswordCheck)
-				return describe(t, store, meta.KindUser) + fmt.Sprintf("\nrotated %v, second %v in %s",
-					accepts(u, "rotated"), record != nil && record.Credential().Matches("second"), u.Status.Secret)
+				return describe(t, store, meta.KindUser) + fmt.Sprintf("\nrotated %v, second revoked %v in %s",
+					accepts(u, "rotated"), record != nil && record.Revokes("second"), u.Status.Secret)
 			}, r.Close
 		},
 		steps: []func(scriptStore){
@@ -345,7 +345,7 @@ func disturbedUsers() *disturbedScript {
 			},
 			func(s scriptStore) { s.create(newUser("v")) },
 		},
-		want: "KafkaUser u: Reconciled\nKafkaUser v: Reconciled\nrotated true, second true in shared",
+		want: "KafkaUser u: Reconciled\nKafkaUser v: Reconciled\nrotated true, second revoked true in shared",
 	}
 }
 
@@ -399,9 +399,9 @@ func disturbedConfigState(t *testing.T, store meta.ResourceStore, applied *appli
 }
 
 func disturbedGroupConfig() *disturbedScript {
-	make := func(resource string) *meta.KafkaConfig {
+	make := func(resource, reset string) *meta.KafkaConfig {
 		c := meta.NewKafkaConfig(meta.KindGroupConfig, "g")
-		c.Metadata.Name, c.Spec.Name, c.Spec.Config = resource, "g", map[string]any{"a.b": resource}
+		c.Metadata.Name, c.Spec.Name, c.Spec.Config = resource, "g", map[string]any{"share.auto.offset.reset": reset}
 		return c
 	}
 	return &disturbedScript{
@@ -411,22 +411,25 @@ func disturbedGroupConfig() *disturbedScript {
 			return disturbedConfigState(t, store, applied, meta.KindGroupConfig), r.Close
 		},
 		steps: []func(scriptStore){
-			func(s scriptStore) { s.create(make("first")) },
-			func(s scriptStore) { s.create(make("second")) },
+			func(s scriptStore) { s.create(make("first", "latest")) },
+			func(s scriptStore) { s.create(make("second", "earliest")) },
 			func(s scriptStore) { s.patch(meta.KindGroupConfig, "first", `{"spec":{"config":{"bad.key":"1"}}}`) },
 			func(s scriptStore) { s.delete(meta.KindGroupConfig, "first") },
-			func(s scriptStore) { s.patch(meta.KindGroupConfig, "second", `{"spec":{"config":{"c.d":"1"}}}`) },
+			func(s scriptStore) {
+				s.patch(meta.KindGroupConfig, "second", `{"spec":{"config":{"streams.num.standby.replicas":"1"}}}`)
+			},
 			func(s scriptStore) { s.patch(meta.KindGroupConfig, "second", `{"spec":{"config":{"bad.key":"1"}}}`) },
 		},
-		want: "KafkaGroupConfig second: InvalidConfig map[a.b:second c.d:1]\nmap[g:map[a.b:second c.d:1]]",
+		want: "KafkaGroupConfig second: InvalidConfig map[share.auto.offset.reset:earliest streams.num.standby.replicas:1]\n" +
+			"map[g:map[share.auto.offset.reset:earliest streams.num.standby.replicas:1]]",
 	}
 }
 
 func disturbedBrokerConfig() *disturbedScript {
 	id := int32(3)
-	make := func(resource string, id *int32) *meta.KafkaBrokerConfig {
+	make := func(resource, connections string, id *int32) *meta.KafkaBrokerConfig {
 		c := meta.NewKafkaBrokerConfig(id)
-		c.Metadata.Name, c.Spec.Config = resource, map[string]any{"a.b": resource}
+		c.Metadata.Name, c.Spec.Config = resource, map[string]any{"max.connections": connections}
 		return c
 	}
 	return &disturbedScript{
@@ -436,15 +439,16 @@ func disturbedBrokerConfig() *disturbedScript {
 			return disturbedConfigState(t, store, applied, meta.KindBrokerConfig), r.Close
 		},
 		steps: []func(scriptStore){
-			func(s scriptStore) { s.create(make("all", nil)) },
-			func(s scriptStore) { s.create(make("own", &id)) },
+			func(s scriptStore) { s.create(make("all", "100", nil)) },
+			func(s scriptStore) { s.create(make("own", "200", &id)) },
 			func(s scriptStore) {
-				s.patch(meta.KindBrokerConfig, "own", `{"spec":{"config":{"bad.key":"1","a.b":"2"}}}`)
+				s.patch(meta.KindBrokerConfig, "own", `{"spec":{"config":{"bad.key":"1","max.connections":"400"}}}`)
 			},
-			func(s scriptStore) { s.create(make("later", nil)) },
+			func(s scriptStore) { s.create(make("later", "300", nil)) },
 			func(s scriptStore) { s.delete(meta.KindBrokerConfig, "all") },
 		},
-		want: "KafkaBrokerConfig later: Reconciled map[a.b:later]\nKafkaBrokerConfig own: InvalidConfig map[a.b:own]\nmap[a.b:later] map[a.b:own]",
+		want: "KafkaBrokerConfig later: Reconciled map[max.connections:300]\n" +
+			"KafkaBrokerConfig own: InvalidConfig map[max.connections:200]\nmap[max.connections:300] map[max.connections:200]",
 	}
 }
 

@@ -89,7 +89,7 @@ func TestOfflinePlan(t *testing.T) {
 	set := readDir(t, topic("a", "partitions: 2"), topic("b", "config: {retention.ms: 604}"), topic("d", ""),
 		user("Read, Write"), schema("int"), secret("s", "hunter2"), owner,
 		manifest("KafkaBrokerConfig", "x", "config: {ssl.key.password: hunter3}"),
-		manifest("KafkaBrokerConfig", "one", "name: '1', config: {ssl.key.password:hunter4, object.storage.url: 's3://me:hunter5@b/x'}"),
+		manifest("KafkaBrokerConfig", "one", "name: '1', config: {ssl.key.password:hunter4, object.storage.url: 'https://me:hunter5@127.0.0.1/x'}"),
 		manifest("KafkaUser", "slip", "authentication: {type: scram-sha-512, password:hunter6}"))
 	p, err := DiffOffline(t.Context(), set, old, Options{})
 	if err == nil {
